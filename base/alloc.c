@@ -28,7 +28,7 @@ struct sr_arena_block {
 static _Thread_local unsigned fail_countdown;
 static _Thread_local int fail_happened;
 
-static void *must_exist(void *memory, size_t size)
+static void *check_allocated(void *memory, size_t size)
 {
     if (memory == NULL) {
         sr_log(SR_LOG_FATAL, "alloc", "out of memory", "bytes=%zu", size);
@@ -39,13 +39,13 @@ static void *must_exist(void *memory, size_t size)
 
 void *sr_alloc(size_t size)
 {
-    return must_exist(malloc(size == 0 ? 1 : size), size);
+    return check_allocated(malloc(size == 0 ? 1 : size), size);
 }
 
 void *sr_zalloc(size_t size)
 {
     if (size > CACHED_BYTES_MAX) {
-        return must_exist(calloc(1, size), size);
+        return check_allocated(calloc(1, size), size);
     }
     void *memory = sr_alloc(size);
     explicit_bzero(memory, size); /* of memset, the compiler would make calloc again */
@@ -61,7 +61,7 @@ void *sr_calloc(size_t count, size_t size)
 
 void *sr_realloc(void *memory, size_t size)
 {
-    return must_exist(realloc(memory, size == 0 ? 1 : size), size);
+    return check_allocated(realloc(memory, size == 0 ? 1 : size), size);
 }
 
 void *sr_memdup(const void *memory, size_t size)
@@ -78,7 +78,7 @@ char *sr_strdup(const char *text)
     return sr_memdup(text, strlen(text) + 1);
 }
 
-static int fails_now(void)
+static int should_fail(void)
 {
     if (fail_countdown == 0 || --fail_countdown > 0) {
         return 0;
@@ -89,17 +89,17 @@ static int fails_now(void)
 
 void *sr_try_alloc(size_t size)
 {
-    return fails_now() ? NULL : malloc(size == 0 ? 1 : size);
+    return should_fail() ? NULL : malloc(size == 0 ? 1 : size);
 }
 
 void *sr_try_zalloc(size_t size)
 {
-    return fails_now() ? NULL : calloc(1, size == 0 ? 1 : size);
+    return should_fail() ? NULL : calloc(1, size == 0 ? 1 : size);
 }
 
 void *sr_try_realloc(void *memory, size_t size)
 {
-    return fails_now() ? NULL : realloc(memory, size == 0 ? 1 : size);
+    return should_fail() ? NULL : realloc(memory, size == 0 ? 1 : size);
 }
 
 void sr_free(void *memory)
@@ -122,9 +122,9 @@ void sr_arena_init(struct sr_arena *arena, size_t limit_bytes)
 
 static struct sr_arena_block *arena_grow(struct sr_arena *arena, size_t size)
 {
-    size_t usual =
+    size_t default_size =
         arena->head == NULL ? CACHED_BYTES_MAX - sizeof(struct sr_arena_block) : ARENA_BLOCK_BYTES;
-    size_t data_size = size > usual ? size : usual;
+    size_t data_size = size > default_size ? size : default_size;
     struct sr_arena_block *block = sr_try_alloc(sizeof(*block) + data_size);
     if (block == NULL) {
         return NULL;

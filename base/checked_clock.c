@@ -37,6 +37,6 @@ uint64_t sr_checked_clock_advance(uint64_t reference_ms, uint64_t elapsed_ms, ui
     if (confirmed_ms != 0 && limit(wall_ms, confirmed_ms) == wall_ms) {
         return wall_ms;
     }
-    uint64_t most_ms = reference_ms + 2 * elapsed_ms;
-    return wall_ms < reference_ms ? reference_ms : wall_ms < most_ms ? wall_ms : most_ms;
+    uint64_t max_ms = reference_ms + 2 * elapsed_ms;
+    return wall_ms < reference_ms ? reference_ms : wall_ms < max_ms ? wall_ms : max_ms;
 }

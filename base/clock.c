@@ -23,7 +23,7 @@
 
 static _Atomic uint64_t seen_ns;    /* when this process certainly ran; 0: nobody watches */
 static _Atomic uint64_t skipped_ns; /* what does not count, of all pauses together */
-static pthread_mutex_t skipping = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t skip_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static uint64_t read_clock_ns(clockid_t id)
 {
@@ -34,16 +34,16 @@ static uint64_t read_clock_ns(clockid_t id)
 
 /* Note that this process runs now. A thread that reads the new seen_ns also reads the new
  * skipped_ns, which is written before it. */
-static void note_running(void)
+static void record_running(void)
 {
-    pthread_mutex_lock(&skipping);
+    pthread_mutex_lock(&skip_mutex);
     uint64_t now_ns = read_clock_ns(CLOCK_MONOTONIC);
     uint64_t until_ns = atomic_load(&seen_ns) + GAP_NS;
     if (now_ns > until_ns) {
         atomic_fetch_add(&skipped_ns, now_ns - until_ns);
     }
     atomic_store(&seen_ns, now_ns);
-    pthread_mutex_unlock(&skipping);
+    pthread_mutex_unlock(&skip_mutex);
 }
 
 uint64_t sr_clock_monotonic_ns(void)
@@ -53,7 +53,7 @@ uint64_t sr_clock_monotonic_ns(void)
         uint64_t now_ns = read_clock_ns(CLOCK_MONOTONIC);
         uint64_t seen = atomic_load(&seen_ns);
         if (seen != 0 && now_ns > seen + GAP_NS) {
-            note_running();
+            record_running();
         } else if (atomic_load(&skipped_ns) ==
                    skipped) { /* else now_ns may be from before a pause */
             return now_ns - skipped;
@@ -61,14 +61,14 @@ uint64_t sr_clock_monotonic_ns(void)
     }
 }
 
-static void *watch_clock(void *arg)
+static void *detect_pauses(void *arg)
 {
     const struct timespec pause = {.tv_nsec = TICK_NS};
     uint64_t known_ns = 0;
     (void)arg;
     for (;;) {
         nanosleep(&pause, NULL);
-        note_running();
+        record_running();
         uint64_t skipped = atomic_load(&skipped_ns);
         if (skipped - known_ns >= LOGGED_NS) {
             sr_log(SR_LOG_WARN, "node", "this node stood still", "seconds=%.1f",
@@ -83,7 +83,7 @@ void sr_clock_watch(void)
 {
     sr_check(atomic_load(&seen_ns) == 0);
     atomic_store(&seen_ns, read_clock_ns(CLOCK_MONOTONIC));
-    sr_thread_start_detached("sr-clock", watch_clock);
+    sr_thread_start_detached("sr-clock", detect_pauses);
 }
 
 bool sr_clock_wait(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t until_ns)
@@ -102,12 +102,12 @@ bool sr_clock_wait(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t until_
 
 bool sr_clock_sleep(uint64_t ms, const atomic_bool *stop)
 {
-    const uint64_t slice_ms = 50;
+    const uint64_t step_ms = 50;
     for (uint64_t left_ms = ms; left_ms > 0 && (stop == NULL || !atomic_load(stop));) {
-        uint64_t nap_ms = left_ms < slice_ms ? left_ms : slice_ms;
-        struct timespec nap = {.tv_nsec = (long)nap_ms * 1000000};
-        (void)nanosleep(&nap, NULL);
-        left_ms -= nap_ms;
+        uint64_t sleep_ms = left_ms < step_ms ? left_ms : step_ms;
+        struct timespec interval = {.tv_nsec = (long)sleep_ms * 1000000};
+        (void)nanosleep(&interval, NULL);
+        left_ms -= sleep_ms;
     }
     return stop == NULL || !atomic_load(stop);
 }

@@ -87,21 +87,21 @@ int sr_err_prefix(struct sr_err *err, const char *format, ...)
     if (err == NULL) {
         return SR_INTERNAL;
     }
-    char whole[SR_ERR_TEXT_MAX];
+    char combined[SR_ERR_TEXT_MAX];
     va_list args;
     va_start(args, format);
-    int length = vsnprintf(whole, sizeof(whole), format, args);
+    int length = vsnprintf(combined, sizeof(combined), format, args);
     va_end(args);
     /* What does not fit is cut from the end: the outer layers say more than the innermost. */
     size_t used = length < 0 ? 0 : (size_t)length;
     const char *const parts[] = {": ", err->text};
-    for (size_t i = 0; i < 2 && used < sizeof(whole) - 1; i++) {
-        size_t space = sizeof(whole) - 1 - used;
+    for (size_t i = 0; i < 2 && used < sizeof(combined) - 1; i++) {
+        size_t space = sizeof(combined) - 1 - used;
         size_t size = strnlen(parts[i], space);
-        memcpy(whole + used, parts[i], size);
+        memcpy(combined + used, parts[i], size);
         used += size;
-        whole[used] = '\0';
+        combined[used] = '\0';
     }
-    memcpy(err->text, whole, sizeof(whole));
+    memcpy(err->text, combined, sizeof(combined));
     return err->status == SR_OK ? SR_INTERNAL : err->status;
 }

@@ -88,18 +88,18 @@ int sr_file_write(const char *path, const void *data, size_t size, struct sr_err
 int sr_file_replace(const char *path, const void *data, size_t size, struct sr_err *err)
 {
     size_t length = strlen(path) + sizeof(".new");
-    char *fresh = sr_alloc(length);
-    snprintf(fresh, length, "%s.new", path);
-    int status = sr_file_write(fresh, data, size, err);
-    if (status == SR_OK && rename(fresh, path) != 0) {
-        status = sr_err_errno(err, SR_IO, errno, "rename %s", fresh);
+    char *temp_path = sr_alloc(length);
+    snprintf(temp_path, length, "%s.new", path);
+    int status = sr_file_write(temp_path, data, size, err);
+    if (status == SR_OK && rename(temp_path, path) != 0) {
+        status = sr_err_errno(err, SR_IO, errno, "rename %s", temp_path);
     }
     if (status == SR_OK) {
         status = sr_file_sync_parent(path, err);
     } else {
-        (void)unlink(fresh);
+        (void)unlink(temp_path);
     }
-    sr_free(fresh);
+    sr_free(temp_path);
     return status;
 }
 
@@ -107,11 +107,11 @@ int sr_file_verify_open(const char *path, int fd, struct sr_err *err)
 {
     struct stat named;
     struct stat opened;
-    bool is_there = stat(path, &named) == 0;
-    if ((!is_there && errno != ENOENT && errno != ENOTDIR) || fstat(fd, &opened) != 0) {
+    bool exists = stat(path, &named) == 0;
+    if ((!exists && errno != ENOENT && errno != ENOTDIR) || fstat(fd, &opened) != 0) {
         return sr_err_errno(err, SR_IO, errno, "stat %s", path);
     }
-    return is_there && named.st_dev == opened.st_dev && named.st_ino == opened.st_ino
+    return exists && named.st_dev == opened.st_dev && named.st_ino == opened.st_ino
                ? SR_OK
                : sr_err_set(err, SR_CORRUPT, "%s was removed, replaced, or unmounted", path);
 }

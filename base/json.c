@@ -46,10 +46,10 @@ static void begin_value(struct sr_json *json, const char *name)
     if (json->comma) {
         sr_buf_append_u8(json->out, ',');
     }
-    if (json->space != NULL) {
+    if (json->indent != NULL) {
         sr_buf_append_u8(json->out, '\n');
-        put_raw(json, json->space);
-        json->space = NULL;
+        put_raw(json, json->indent);
+        json->indent = NULL;
     }
     json->comma = true;
     if (name != NULL) {
@@ -58,9 +58,9 @@ static void begin_value(struct sr_json *json, const char *name)
     }
 }
 
-void sr_json_line(struct sr_json *json, const char *space)
+void sr_json_line(struct sr_json *json, const char *indent)
 {
-    json->space = space;
+    json->indent = indent;
 }
 
 void sr_json_begin(struct sr_json *json, const char *name, char bracket)
@@ -76,7 +76,7 @@ void sr_json_end(struct sr_json *json, char bracket)
     sr_check(bracket == '}' || bracket == ']');
     sr_buf_append_u8(json->out, (uint8_t)bracket);
     json->comma = true;
-    json->space = NULL;
+    json->indent = NULL;
 }
 
 void sr_json_text(struct sr_json *json, const char *name, const char *text)

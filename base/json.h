@@ -14,7 +14,7 @@
 struct sr_json {
     struct sr_buf *out; /* borrowed */
     bool comma;         /* the next value needs one */
-    const char *space;  /* begin the next value on a new line, after this; NULL: do not */
+    const char *indent;  /* begin the next value on a new line, after this; NULL: do not */
 };
 
 /* In all of these functions @name is the name of the value, or NULL inside an array. @bracket is
@@ -31,7 +31,7 @@ void sr_json_bool(struct sr_json *json, const char *name, bool value);
 void sr_json_null(struct sr_json *json, const char *name);
 /* An id, as a text of 16 hexadecimal digits like in logs: many programs read numbers as floats. */
 void sr_json_id(struct sr_json *json, const char *name, uint64_t id);
-/* For people who read it: the next value begins on a new line, indented by @space. */
-void sr_json_line(struct sr_json *json, const char *space);
+/* For people who read it: the next value begins on a new line, indented by @indent. */
+void sr_json_line(struct sr_json *json, const char *indent);
 
 #endif

@@ -14,8 +14,8 @@
 
 /* Jansson's integers end at 2^63, and ids of members do not. This real takes the place of one that
  * is larger. */
-#define STAND_IN      1e308
-#define STAND_IN_TEXT "1e308"
+#define PLACEHOLDER      1e308
+#define PLACEHOLDER_TEXT "1e308"
 /* Such a text cannot reach the bound of memory, and is read where it lies. Those with secrets are
  * small. Of larger ones, Jansson leaves a piece on the stack. */
 #define SMALL_BYTES_MAX ((size_t)64 * 1024)
@@ -42,7 +42,7 @@ static void set_allocator(void)
 }
 
 /* Give Jansson the next piece. At the bound the text ends, so no allocation has to fail. */
-static size_t feed_text(void *out, size_t size, void *arg)
+static size_t read_chunk(void *out, size_t size, void *arg)
 {
     struct sr_reader *reader = arg;
     size = size < sr_reader_left(reader) ? size : sr_reader_left(reader);
@@ -66,24 +66,24 @@ static json_t *load_tree(struct sr_bytes text, json_error_t *ret_error)
     if (text.size > 0 && text.size <= SMALL_BYTES_MAX) {
         return json_loadb((const char *)text.data, text.size, flags, ret_error);
     }
-    return json_load_callback(feed_text, &reader, flags, ret_error);
+    return json_load_callback(read_chunk, &reader, flags, ret_error);
 }
 
 /* A number that is too large ends where @error says. Read @text again with the stand-in there. */
-static void load_with_stand_in(struct sr_bytes text, struct sr_json_tree *tree, json_error_t *error)
+static void load_with_placeholder(struct sr_bytes text, struct sr_json_tree *tree, json_error_t *error)
 {
     size_t end = (size_t)error->position;
     size_t begin = end;
     while (begin > 0 && (isdigit(text.data[begin - 1]) || text.data[begin - 1] == '-')) {
         begin--;
     }
-    if (end - begin < sizeof(STAND_IN_TEXT)) {
+    if (end - begin < sizeof(PLACEHOLDER_TEXT)) {
         return; /* it is an exponent */
     }
     struct sr_buf copy = {0};
     sr_buf_append(&copy, text.data, text.size);
     memset(copy.data + begin, ' ', end - begin);
-    memcpy(copy.data + begin + 1, STAND_IN_TEXT, sizeof(STAND_IN_TEXT) - 1);
+    memcpy(copy.data + begin + 1, PLACEHOLDER_TEXT, sizeof(PLACEHOLDER_TEXT) - 1);
     tree->large = (struct sr_bytes){text.data + begin, end - begin};
     tree->root = load_tree((struct sr_bytes){copy.data, copy.size}, error);
     sr_buf_wipe(&copy);
@@ -115,7 +115,7 @@ int sr_json_parse(struct sr_bytes text, struct sr_json_tree *ret, struct sr_err 
     json_error_t error;
     *ret = (struct sr_json_tree){.root = load_tree(text, &error)};
     if (ret->root == NULL && json_error_code(&error) == json_error_numeric_overflow) {
-        load_with_stand_in(text, ret, &error);
+        load_with_placeholder(text, ret, &error);
     }
     ret->size = (size_t)error.position;
     if (ret->root != NULL) {
@@ -136,23 +136,23 @@ struct sr_bytes sr_json_utf8(const json_t *text)
 
 struct sr_bytes sr_json_large(const struct sr_json_tree *tree, const json_t *value)
 {
-    return json_real_value(value) == STAND_IN ? tree->large : (struct sr_bytes){0};
+    return json_real_value(value) == PLACEHOLDER ? tree->large : (struct sr_bytes){0};
 }
 
 /* ---- Where a value ends ---- */
 
 static bool scan_byte(struct sr_json_scan *scan, uint8_t byte)
 {
-    if (scan->in_text) {
-        scan->in_text = scan->is_escaped || byte != '"';
+    if (scan->in_string) {
+        scan->in_string = scan->is_escaped || byte != '"';
         scan->is_escaped = !scan->is_escaped && byte == '\\';
         return false;
     }
-    if (!scan->has_begun && isspace(byte)) {
+    if (!scan->started && isspace(byte)) {
         return false;
     }
-    scan->has_begun = true;
-    scan->in_text = byte == '"' && scan->depth > 0;
+    scan->started = true;
+    scan->in_string = byte == '"' && scan->depth > 0;
     scan->depth += byte == '{' || byte == '[';
     scan->depth -= scan->depth > 0 && (byte == '}' || byte == ']');
     return scan->depth == 0;

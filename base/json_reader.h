@@ -35,8 +35,8 @@ struct sr_bytes sr_json_large(const struct sr_json_tree *tree, const json_t *val
 struct sr_json_scan {
     size_t at; /* how much of the text was looked at */
     unsigned depth;
-    bool has_begun;
-    bool in_text;
+    bool started;
+    bool in_string;
     bool is_escaped;
 };
 

@@ -86,7 +86,7 @@ uint64_t sr_log_dropped(void)
 
 /* ---- Lines ---- */
 
-static void begin_line(struct sr_log_line *line, enum sr_log_level level, const char *part,
+static void begin_line(struct sr_log_line *line, enum sr_log_level level, const char *component,
                        const char *message)
 {
     static const char *const level_names[] = {"debug", "info", "warn", "error", "fatal"};
@@ -102,7 +102,7 @@ static void begin_line(struct sr_log_line *line, enum sr_log_level level, const 
     sr_log_line_put(line, "ts", text, false);
     sr_log_line_put(line, "level", level_names[level], false);
     sr_log_line_put(line, "node", settings.node, false);
-    sr_log_line_put(line, "part", part, false);
+    sr_log_line_put(line, "part", component, false);
     sr_log_line_put(line, "msg", message, true);
 }
 
@@ -113,11 +113,11 @@ static void begin_line(struct sr_log_line *line, enum sr_log_level level, const 
 static bool write_line(enum sr_log_level level, const char *text, size_t size, int timeout_ms)
 {
     static const char priorities[][4] = {"<7>", "<6>", "<4>", "<3>", "<2>"}; /* sd-daemon(3) */
-    char marked[3 + SR_LOG_LINE_BYTES_MAX];
+    char prefixed[3 + SR_LOG_LINE_BYTES_MAX];
     if (settings.is_journal && size <= SR_LOG_LINE_BYTES_MAX) {
-        memcpy(marked, priorities[level], 3);
-        memcpy(marked + 3, text, size);
-        text = marked;
+        memcpy(prefixed, priorities[level], 3);
+        memcpy(prefixed + 3, text, size);
+        text = prefixed;
         size += 3;
     }
     struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
@@ -134,7 +134,7 @@ static bool write_line(enum sr_log_level level, const char *text, size_t size, i
     return true;
 }
 
-void sr_log_last_words(const char *text, size_t size)
+void sr_log_emergency(const char *text, size_t size)
 {
     (void)write_line(SR_LOG_FATAL, text, size, FLUSH_TIMEOUT_MS);
 }
@@ -153,7 +153,7 @@ static void enqueue(enum sr_log_level level, const struct sr_log_line *line)
     sr_mailbox_post_always(&queue, &queued->msg);
 }
 
-void sr_log_finish(void)
+void sr_log_flush(void)
 {
     const struct timespec pause = {.tv_nsec = 1000000};
     for (unsigned i = 0; i < FLUSH_TIMEOUT_MS && atomic_load(&unwritten) > 0; i++) {
@@ -161,7 +161,7 @@ void sr_log_finish(void)
     }
 }
 
-void sr_log(enum sr_log_level level, const char *part, const char *message, const char *fields, ...)
+void sr_log(enum sr_log_level level, const char *component, const char *message, const char *fields, ...)
 {
     if (!sr_log_enabled(level)) {
         return;
@@ -169,15 +169,15 @@ void sr_log(enum sr_log_level level, const char *part, const char *message, cons
     struct sr_log_line line;
     va_list args;
     va_start(args, fields);
-    begin_line(&line, level, part, message);
+    begin_line(&line, level, component, message);
     sr_log_line_put_fields(&line, fields, args);
     sr_log_line_end(&line);
     va_end(args);
     if (!atomic_load(&is_queued)) {
         (void)write_line(level, line.text, line.used, -1);
     } else if (level == SR_LOG_FATAL) {
-        sr_log_finish();
-        sr_log_last_words(line.text, line.used);
+        sr_log_flush();
+        sr_log_emergency(line.text, line.used);
     } else {
         enqueue(level, &line);
     }

@@ -23,20 +23,20 @@ void sr_log_set(enum sr_log_level level, enum sr_log_format format);
 /* Start the thread that writes. Call it once, after sr_log_init, in a process that serves. */
 void sr_log_start(void);
 /* Wait until the queue is written, for a second at most. Call it before the process ends. */
-void sr_log_finish(void);
+void sr_log_flush(void);
 
 bool sr_log_enabled(enum sr_log_level level);
 
 /* sr_log(SR_LOG_WARN, "peer", "link lost", "member=%s reason=\"%s\"", name, reason);
- * @part is the module, @message a fixed phrase, @fields (may be "") a printf format of key=value
+ * @component is the module, @message a fixed phrase, @fields (may be "") a printf format of key=value
  * pairs with spaces between them. Arguments are escaped, so that none can end its value or begin
  * another. When this returns, a line of SR_LOG_FATAL is written, unless nobody reads the log. */
-void sr_log(enum sr_log_level level, const char *part, const char *message, const char *fields, ...)
+void sr_log(enum sr_log_level level, const char *component, const char *message, const char *fields, ...)
     __attribute__((format(printf, 4, 5)));
 
 /* Write the line @text at once, past the queue. Signal handlers may call it. It waits for a second
  * at most if nobody reads the log. */
-void sr_log_last_words(const char *text, size_t size);
+void sr_log_emergency(const char *text, size_t size);
 
 /* How many lines were dropped so far. Any thread. */
 uint64_t sr_log_dropped(void);

@@ -13,11 +13,11 @@
 /* Zero-initialised is valid. */
 struct sr_log_rate {
     atomic_uint_fast64_t not_before_ns;
-    atomic_uint left_out;
+    atomic_uint suppressed;
 };
 
-/* Whether a line may be logged now. If so, @ret_left_out is how many were left out since the last
+/* Whether a line may be logged now. If so, @ret_suppressed is how many were left out since the last
  * one. Any thread. */
-bool sr_log_rate_allows(struct sr_log_rate *rate, unsigned *ret_left_out);
+bool sr_log_rate_allows(struct sr_log_rate *rate, unsigned *ret_suppressed);
 
 #endif

@@ -15,21 +15,21 @@
 #include "base/clock.h"
 
 /* Consumers that one turn can keep waiting. Further ones are woken at once. */
-#define TURN_BOXES_MAX 16
+#define DEFERRED_BOXES_MAX 16
 
-enum { WAITER_RUNS, WAITER_SLEEPS, WAITER_SIGNALLED };
+enum { WAITER_RUNNING, WAITER_SLEEPING, WAITER_SIGNALLED };
 
 static _Thread_local struct {
-    bool is_on;
+    bool enabled;
     size_t count;
-    struct sr_mailbox *boxes[TURN_BOXES_MAX];
-} turn;
+    struct sr_mailbox *boxes[DEFERRED_BOXES_MAX];
+} deferred;
 
 /* A futex, since the waiter of a condition would wake up only to wait for its mutex. */
 static void wake_waiter(void *arg)
 {
     struct sr_mailbox *box = arg;
-    if (atomic_exchange(&box->waiter, WAITER_SIGNALLED) == WAITER_SLEEPS) {
+    if (atomic_exchange(&box->waiter, WAITER_SIGNALLED) == WAITER_SLEEPING) {
         (void)syscall(SYS_futex, &box->waiter, FUTEX_WAKE_PRIVATE, 1);
     }
 }
@@ -49,9 +49,9 @@ void sr_mailbox_init(struct sr_mailbox *box, size_t count_max, void (*wake)(void
     box->count_max = count_max;
     box->wake = wake == NULL ? wake_waiter : wake;
     box->wake_arg = wake == NULL ? box : wake_arg;
-    atomic_init(&box->awaited, 0);
+    atomic_init(&box->wake_threshold, 0);
     atomic_init(&box->is_woken, false);
-    atomic_init(&box->waiter, WAITER_RUNS);
+    atomic_init(&box->waiter, WAITER_RUNNING);
 }
 
 void sr_mailbox_close(struct sr_mailbox *box)
@@ -86,46 +86,46 @@ void sr_mailbox_post_always(struct sr_mailbox *box, struct sr_msg *msg)
     wake_once(box);
 }
 
-void sr_mailbox_post_in_turn(struct sr_mailbox *box, struct sr_msg *msg)
+void sr_mailbox_post_deferred(struct sr_mailbox *box, struct sr_msg *msg)
 {
     size_t at = 0;
     push_chain(box, msg, msg, 1);
-    while (at < turn.count && turn.boxes[at] != box) {
+    while (at < deferred.count && deferred.boxes[at] != box) {
         at++;
     }
-    if (!turn.is_on || at == TURN_BOXES_MAX) {
+    if (!deferred.enabled || at == DEFERRED_BOXES_MAX) {
         wake_once(box);
-    } else if (at == turn.count) {
-        turn.boxes[turn.count++] = box;
+    } else if (at == deferred.count) {
+        deferred.boxes[deferred.count++] = box;
     }
 }
 
 static void wake_if_enough(struct sr_mailbox *box)
 {
-    if (atomic_load(&box->head) != NULL && atomic_load(&box->count) >= atomic_load(&box->awaited)) {
+    if (atomic_load(&box->head) != NULL && atomic_load(&box->count) >= atomic_load(&box->wake_threshold)) {
         wake_once(box);
     }
 }
 
-void sr_mailbox_await(struct sr_mailbox *box, size_t count)
+void sr_mailbox_set_wake_threshold(struct sr_mailbox *box, size_t count)
 {
-    if (atomic_exchange(&box->awaited, count) > count) {
+    if (atomic_exchange(&box->wake_threshold, count) > count) {
         wake_if_enough(box); /* a turn may have ended since the last take */
     }
 }
 
-void sr_mailbox_end_turn(void)
+void sr_mailbox_flush_wakeups(void)
 {
-    for (size_t i = 0; i < turn.count; i++) {
-        wake_if_enough(turn.boxes[i]);
+    for (size_t i = 0; i < deferred.count; i++) {
+        wake_if_enough(deferred.boxes[i]);
     }
-    turn.count = 0;
+    deferred.count = 0;
 }
 
-void sr_mailbox_work_in_turns(bool does)
+void sr_mailbox_defer_wakeups(bool enabled)
 {
-    sr_mailbox_end_turn();
-    turn.is_on = does;
+    sr_mailbox_flush_wakeups();
+    deferred.enabled = enabled;
 }
 
 static struct sr_msg *reverse(struct sr_msg *list, size_t *ret_count)
@@ -170,15 +170,15 @@ void sr_mailbox_wait(struct sr_mailbox *box, int64_t timeout_ms)
     uint64_t until_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * 1000000u;
     /* A late producer may have woken us for mail that we had already. That wake is used up. */
     atomic_store(&box->is_woken, false);
-    while (atomic_exchange(&box->waiter, WAITER_SLEEPS) != WAITER_SIGNALLED &&
+    while (atomic_exchange(&box->waiter, WAITER_SLEEPING) != WAITER_SIGNALLED &&
            atomic_load(&box->head) == NULL && now_ns < until_ns) {
         struct timespec left = {.tv_sec = (time_t)((until_ns - now_ns) / 1000000000u),
                                 .tv_nsec = (long)((until_ns - now_ns) % 1000000000u)};
-        (void)syscall(SYS_futex, &box->waiter, FUTEX_WAIT_PRIVATE, WAITER_SLEEPS,
+        (void)syscall(SYS_futex, &box->waiter, FUTEX_WAIT_PRIVATE, WAITER_SLEEPING,
                       timeout_ms < 0 ? NULL : &left);
         now_ns = sr_clock_monotonic_ns();
     }
-    (void)atomic_exchange(&box->waiter, WAITER_RUNS);
+    (void)atomic_exchange(&box->waiter, WAITER_RUNNING);
 }
 
 void sr_mailbox_wake(struct sr_mailbox *box)

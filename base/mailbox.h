@@ -28,7 +28,7 @@ struct sr_mailbox {
     size_t count_max;
     void (*wake)(void *arg);
     void *wake_arg;
-    atomic_size_t awaited;
+    atomic_size_t wake_threshold;
     atomic_bool is_woken; /* since the last take */
     atomic_int waiter;    /* for sr_mailbox_wait only: a futex */
 };
@@ -50,17 +50,17 @@ void sr_mailbox_post_list(struct sr_mailbox *box, struct sr_msg *oldest);
 /* As sr_mailbox_post_always. But on a thread that works in turns, the consumer is woken when the
  * turn ends: it finds all the mail of that turn, and does not take the processor from the producer
  * halfway. The mailbox must be there until then. */
-void sr_mailbox_post_in_turn(struct sr_mailbox *box, struct sr_msg *msg);
+void sr_mailbox_post_deferred(struct sr_mailbox *box, struct sr_msg *msg);
 /* The calling thread works in turns from now on, or no longer. That ends a turn. */
-void sr_mailbox_work_in_turns(bool does);
+void sr_mailbox_defer_wakeups(bool enabled);
 /* Wake the consumers of what this thread has posted. It must call this before it sleeps. */
-void sr_mailbox_end_turn(void);
+void sr_mailbox_flush_wakeups(void);
 
 /* Consumer only: everything that waits, oldest first, linked by next; NULL if none. */
 struct sr_msg *sr_mailbox_take(struct sr_mailbox *box);
 /* Consumer only: from now on the end of a turn wakes it only when @count messages wait. It must
  * look for fewer by itself. */
-void sr_mailbox_await(struct sr_mailbox *box, size_t count);
+void sr_mailbox_set_wake_threshold(struct sr_mailbox *box, size_t count);
 /* Consumer only, with wake == NULL: block until something waits, sr_mailbox_wake is called, or
  * @timeout_ms (negative: no limit) has passed. */
 void sr_mailbox_wait(struct sr_mailbox *box, int64_t timeout_ms);

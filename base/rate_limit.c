@@ -9,7 +9,7 @@
 #include "base/clock.h"
 
 #define SECOND_NS ((uint64_t)1000 * 1000 * 1000)
-#define SAVED_NS  (SECOND_NS / 10)
+#define BURST_NS  (SECOND_NS / 10)
 
 void sr_rate_init(struct sr_rate *rate, uint64_t bytes_per_second, uint64_t now_ns)
 {
@@ -45,9 +45,9 @@ uint64_t sr_rate_take(struct sr_rate *rate, size_t bytes, uint64_t now_ns)
         return 0;
     }
     if (now_ns > rate->filled_ns) {
-        int64_t most = bytes_in(rate, SAVED_NS);
+        int64_t burst = bytes_in(rate, BURST_NS);
         rate->tokens += bytes_in(rate, now_ns - rate->filled_ns);
-        rate->tokens = rate->tokens < most ? rate->tokens : most;
+        rate->tokens = rate->tokens < burst ? rate->tokens : burst;
         rate->filled_ns = now_ns;
     }
     rate->tokens -= (int64_t)bytes;

@@ -15,7 +15,7 @@
 #include "base/huge.h"
 #include "base/log.h"
 
-static size_t whole_pages(size_t size)
+static size_t round_to_pages(size_t size)
 {
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
     return (size + page - 1) / page * page;
@@ -23,7 +23,7 @@ static size_t whole_pages(size_t size)
 
 void *sr_secret_alloc(size_t size)
 {
-    size_t mapped = whole_pages(size == 0 ? 1 : size);
+    size_t mapped = round_to_pages(size == 0 ? 1 : size);
     void *memory = mmap(NULL, mapped, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     sr_check(memory != MAP_FAILED);
     if (mapped % SR_HUGE_BYTES == 0) {
@@ -43,7 +43,7 @@ void sr_secret_free(void *memory, size_t size)
     if (memory == NULL) {
         return;
     }
-    size_t mapped = whole_pages(size == 0 ? 1 : size);
+    size_t mapped = round_to_pages(size == 0 ? 1 : size);
     explicit_bzero(memory, mapped);
     munmap(memory, mapped);
 }
@@ -64,7 +64,7 @@ void sr_secret_protect_process(void)
 #endif
 }
 
-bool sr_secret_file_is_open(const struct stat *status)
+bool sr_secret_file_is_exposed(const struct stat *status)
 {
     mode_t others = S_IRWXG | S_IRWXO;
     if (status->st_uid == 0) {

@@ -23,6 +23,6 @@ void sr_secret_protect_process(void);
 /* Whether a file with @status is too open for a secret. Its owner may read it. If that is root, its
  * group may read it, too: Kubernetes mounts secrets like that (mode 0440), and distributions hand
  * keys to services like that. Anything else that others may do with it is a mistake. */
-bool sr_secret_file_is_open(const struct stat *status);
+bool sr_secret_file_is_exposed(const struct stat *status);
 
 #endif

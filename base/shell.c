@@ -17,7 +17,7 @@
 #include "base/clock.h"
 
 #define TIMEOUT_NS ((uint64_t)SR_SHELL_TIMEOUT_S * 1000 * 1000 * 1000)
-#define NAP_MS      100
+#define POLL_INTERVAL_MS      100
 
 extern char **environ;
 
@@ -28,10 +28,10 @@ static int spawn(const char *command, int output, pid_t *ret, struct sr_err *err
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     sigset_t none;
-    sigset_t usual;
+    sigset_t defaults;
     sigemptyset(&none);
-    sigemptyset(&usual);
-    sigaddset(&usual, SIGPIPE); /* the node ignores it, but pipes in a shell need it */
+    sigemptyset(&defaults);
+    sigaddset(&defaults, SIGPIPE); /* the node ignores it, but pipes in a shell need it */
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0);
     posix_spawn_file_actions_adddup2(&actions, output, 1);
@@ -41,7 +41,7 @@ static int spawn(const char *command, int output, pid_t *ret, struct sr_err *err
     posix_spawnattr_setpgroup(&attributes, 0);
     posix_spawnattr_setsigmask(&attributes, &none); /* worker threads block the signals of the
                                                      * node */
-    posix_spawnattr_setsigdefault(&attributes, &usual);
+    posix_spawnattr_setsigdefault(&attributes, &defaults);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
                                               POSIX_SPAWN_SETSIGDEF);
     int number = posix_spawn(ret, "/bin/sh", &actions, &attributes, arguments, environ);
@@ -77,7 +77,7 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
         if (status != SR_OK) {
             return status;
         }
-        if (poll(&wait, 1, NAP_MS) <= 0) {
+        if (poll(&wait, 1, POLL_INTERVAL_MS) <= 0) {
             continue;
         }
         ssize_t got = read(fd, text + size, capacity - size);
@@ -100,27 +100,27 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
 static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool *cancelled,
                 struct sr_err *err)
 {
-    int how = 0;
-    pid_t ended = 0;
-    while (status == SR_OK && (ended = waitpid(child, &how, WNOHANG)) == 0) {
-        poll(NULL, 0, NAP_MS / 10);
+    int wait_status = 0;
+    pid_t reaped = 0;
+    while (status == SR_OK && (reaped = waitpid(child, &wait_status, WNOHANG)) == 0) {
+        poll(NULL, 0, POLL_INTERVAL_MS / 10);
         status = check_deadline(deadline_ns, cancelled, err);
     }
     if (status != SR_OK) {
         kill(-child, SIGKILL);
-        while (waitpid(child, &how, 0) < 0 && errno == EINTR) {
+        while (waitpid(child, &wait_status, 0) < 0 && errno == EINTR) {
         }
         return status;
     }
-    if (ended < 0) {
+    if (reaped < 0) {
         return sr_err_errno(err, SR_REJECTED, errno, "command");
     }
-    if (WIFSIGNALED(how)) {
-        return sr_err_set(err, SR_REJECTED, "the command died of signal %d", WTERMSIG(how));
+    if (WIFSIGNALED(wait_status)) {
+        return sr_err_set(err, SR_REJECTED, "the command died of signal %d", WTERMSIG(wait_status));
     }
-    if (WEXITSTATUS(how) != 0) {
+    if (WEXITSTATUS(wait_status) != 0) {
         return sr_err_set(err, SR_REJECTED, "the command failed with exit code %d",
-                          WEXITSTATUS(how));
+                          WEXITSTATUS(wait_status));
     }
     return SR_OK;
 }

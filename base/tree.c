@@ -20,7 +20,7 @@
 #include "base/alloc.h"
 #include "base/file.h"
 
-#define PIECE_BYTES ((size_t)1024 * 1024)
+#define CHUNK_BYTES ((size_t)1024 * 1024)
 /* A slow removal frees this much, pauses, and goes on: a gigabyte takes five seconds. */
 #define STEP_BYTES    ((off_t)2 * 1024 * 1024)
 #define STEP_PAUSE_NS (10 * 1000 * 1000L)
@@ -36,15 +36,15 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
 
 static int copy_bytes(int in, int out, struct sr_err *err)
 {
-    uint8_t *piece = sr_alloc(PIECE_BYTES);
+    uint8_t *chunk = sr_alloc(CHUNK_BYTES);
     uint64_t offset = 0;
     int64_t got = 0;
     int failed = 0;
-    while (failed == 0 && (got = sr_file_pread(in, piece, PIECE_BYTES, offset)) > 0) {
-        failed = sr_file_pwrite(out, piece, (size_t)got, offset);
+    while (failed == 0 && (got = sr_file_pread(in, chunk, CHUNK_BYTES, offset)) > 0) {
+        failed = sr_file_pwrite(out, chunk, (size_t)got, offset);
         offset += (uint64_t)got;
     }
-    sr_free(piece);
+    sr_free(chunk);
     failed = got < 0 ? (int)got : failed;
     return failed == 0 ? SR_OK : sr_err_errno(err, SR_IO, -failed, "copy");
 }
@@ -52,12 +52,12 @@ static int copy_bytes(int in, int out, struct sr_err *err)
 /* Copy the open file @in to the new file @to. @changed_ms grows to when @in was last written. */
 static int copy_open_file(int in, const char *to, uint64_t *changed_ms, struct sr_err *err)
 {
-    struct stat stat_of;
-    if (fstat(in, &stat_of) != 0) {
+    struct stat st;
+    if (fstat(in, &st) != 0) {
         return sr_err_errno(err, SR_IO, errno, "stat");
     }
     uint64_t written_ms =
-        (uint64_t)stat_of.st_mtim.tv_sec * 1000 + (uint64_t)stat_of.st_mtim.tv_nsec / 1000000;
+        (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000;
     *changed_ms = written_ms > *changed_ms ? written_ms : *changed_ms;
     int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (out < 0) {
@@ -146,16 +146,16 @@ int sr_copy_datadir(const char *from, const char *to, uint64_t *ret_changed_ms, 
     return status != SR_OK ? status : copy_dir(from, to, "state", ret_changed_ms, err);
 }
 
-static int remove_one(const char *path, const struct stat *stat_of, int type, struct FTW *walk)
+static int remove_one(const char *path, const struct stat *st, int type, struct FTW *walk)
 {
-    (void)stat_of;
+    (void)st;
     (void)type;
     (void)walk;
     return remove(path);
 }
 
 /* Make the file shorter, step by step. If that fails, its removal does the rest. */
-static void shorten_slowly(const char *path, off_t size, const atomic_bool *stop)
+static void truncate_slowly(const char *path, off_t size, const atomic_bool *stop)
 {
     const struct timespec pause = {.tv_nsec = STEP_PAUSE_NS};
     int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
@@ -171,23 +171,23 @@ static void shorten_slowly(const char *path, off_t size, const atomic_bool *stop
     }
 }
 
-int sr_copy_remove_slowly(const char *path, const atomic_bool *stop, struct sr_err *err)
+int sr_tree_remove_slowly(const char *path, const atomic_bool *stop, struct sr_err *err)
 {
     char *const roots[] = {(char *)(uintptr_t)path, NULL}; /* fts does not write there */
     FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
     const FTSENT *entry = NULL;
     while (walk != NULL && (entry = fts_read(walk)) != NULL) {
         if (entry->fts_info == FTS_F) {
-            shorten_slowly(entry->fts_path, entry->fts_statp->st_size, stop);
+            truncate_slowly(entry->fts_path, entry->fts_statp->st_size, stop);
         }
     }
     if (walk != NULL) {
         (void)fts_close(walk);
     }
-    return sr_copy_remove(path, err);
+    return sr_tree_remove(path, err);
 }
 
-int sr_copy_remove(const char *path, struct sr_err *err)
+int sr_tree_remove(const char *path, struct sr_err *err)
 {
     if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", path);

@@ -19,7 +19,7 @@
 void sr_write_behind_begin(struct sr_write_behind *behind, int fd, uint64_t offset, bool read_soon)
 {
     *behind = (struct sr_write_behind){
-        .fd = fd, .on_disk = (off_t)offset, .begun = (off_t)offset, .read_soon = read_soon};
+        .fd = fd, .on_disk = (off_t)offset, .submitted = (off_t)offset, .read_soon = read_soon};
 }
 
 /* File systems that cannot do this write everything in the sync at the end. */
@@ -36,22 +36,22 @@ static int sync_range(int fd, off_t from, off_t to, unsigned flags)
  * makes the next. */
 int sr_write_behind_to(struct sr_write_behind *behind, uint64_t offset)
 {
-    sr_check(behind->on_disk <= behind->begun);
+    sr_check(behind->on_disk <= behind->submitted);
     off_t written = (off_t)offset;
-    if (written - behind->begun < UNWRITTEN_BYTES) {
+    if (written - behind->submitted < UNWRITTEN_BYTES) {
         return 0;
     }
-    int failed = sync_range(behind->fd, behind->begun, written, SYNC_FILE_RANGE_WRITE);
+    int failed = sync_range(behind->fd, behind->submitted, written, SYNC_FILE_RANGE_WRITE);
     if (failed == 0) {
-        failed = sync_range(behind->fd, behind->on_disk, behind->begun, SYNC_AND_WAIT);
+        failed = sync_range(behind->fd, behind->on_disk, behind->submitted, SYNC_AND_WAIT);
     }
     if (failed == 0 && !behind->read_soon) {
-        (void)posix_fadvise(behind->fd, behind->on_disk, behind->begun - behind->on_disk,
+        (void)posix_fadvise(behind->fd, behind->on_disk, behind->submitted - behind->on_disk,
                             POSIX_FADV_DONTNEED);
     }
     if (failed == 0) {
-        behind->on_disk = behind->begun;
-        behind->begun = written;
+        behind->on_disk = behind->submitted;
+        behind->submitted = written;
     }
     return failed;
 }

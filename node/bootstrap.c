@@ -79,7 +79,7 @@ static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
 {
     const struct sr_config *config = bootstrap->config;
     struct sr_tls_bundle *bundles[SR_PORT_COUNT];
-    int status = sr_renewal_load(config, bundles, err);
+    int status = sr_port_tls_load(config, bundles, err);
     if (status != SR_OK) {
         return status;
     }
@@ -93,7 +93,7 @@ static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
     struct sr_admin_options options = {.listen = config->admin.listen,
                                        .loopback_listen = config->admin.loopback_listen,
                                        .tls = tls.port == NULL ? NULL : &tls,
-                                       .open_probes = config->admin.open_probes,
+                                       .unauthenticated_probes = config->admin.open_probes,
                                        .node_name = config->name,
                                        .zone = sr_config_self(config)->zone,
                                        .cluster_name = config->cluster.name,

@@ -14,26 +14,26 @@
 static const char *volatile data_dir; /* for the handlers of crashes; NULL while none is in use */
 
 /* Let the next start check all data. */
-static void suspect_data(void)
+static void mark_needs_check(void)
 {
     alarm(2); /* ends the process if the disk does not answer: the other threads still serve */
     const char *dir = data_dir;
     if (dir != NULL) {
-        sr_suspect_mark(dir);
+        sr_needs_check_set(dir);
     }
 }
 
 /* LMDB's file is mapped into memory. If the disk cannot give a page of it, the thread that reads
  * the page gets SIGBUS. It cannot go on from there. */
-static void on_lost_page(int number)
+static void on_sigbus(int number)
 {
     static const char text[] =
         "level=fatal part=node msg=\"stopped serving\" reason=\"a page of the database cannot be "
         "read: the disk failed, or the file was cut\" advice=\"see to the disk before starting "
         "this node again\" exit_code=5\n";
     (void)number;
-    sr_log_last_words(text, sizeof(text) - 1);
-    suspect_data();
+    sr_log_emergency(text, sizeof(text) - 1);
+    mark_needs_check();
     _exit(EXIT_DISK);
 }
 
@@ -51,15 +51,15 @@ static void on_crash(int number)
     static const char text[] =
         "level=fatal part=node msg=\"crashed\" reason=\"invalid memory access: a bug, or pages of "
         "the database that changed under it\" advice=\"the next start checks the database\"\n";
-    sr_log_last_words(text, sizeof(text) - 1);
-    suspect_data();
+    sr_log_emergency(text, sizeof(text) - 1);
+    mark_needs_check();
     raise(number); /* SA_RESETHAND has set the default action */
 }
 
 /* Damage may also break one of LMDB's assertions. */
 static void on_abort(int number)
 {
-    suspect_data();
+    mark_needs_check();
     raise(number);
 }
 
@@ -74,12 +74,12 @@ static void handle_crashes(void)
 
 void sr_crash_handle(void)
 {
-    struct sigaction lost = {.sa_handler = on_lost_page};
+    struct sigaction lost = {.sa_handler = on_sigbus};
     sr_check(sigaction(SIGBUS, &lost, NULL) == 0);
     handle_crashes();
 }
 
-void sr_crash_suspects(const char *dir)
+void sr_crash_set_data_dir(const char *dir)
 {
     data_dir = dir;
 }

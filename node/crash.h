@@ -19,6 +19,6 @@ enum {
 /* Handle SIGBUS, SIGSEGV and SIGABRT from now on. */
 void sr_crash_handle(void);
 /* After a crash the next start checks all data in @dir, which is borrowed. NULL: none is in use. */
-void sr_crash_suspects(const char *dir);
+void sr_crash_set_data_dir(const char *dir);
 
 #endif

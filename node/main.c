@@ -35,16 +35,16 @@
 #define TRIES_PER_LOG_LINE 60
 
 static struct sr_node *_Atomic running; /* for the signal handler; NULL while no node runs */
-static atomic_bool is_stop_asked;
-static atomic_bool is_reload_owed; /* SIGHUP came while no node ran */
+static atomic_bool stop_requested;
+static atomic_bool reload_pending; /* SIGHUP came while no node ran */
 
 static void on_signal(int number)
 {
     (void)number;
-    is_stop_asked = true;
+    stop_requested = true;
     struct sr_node *node = running;
     if (node != NULL) {
-        sr_node_ask_stop(node);
+        sr_node_request_stop(node);
     }
 }
 
@@ -52,9 +52,9 @@ static void on_hangup(int number)
 {
     (void)number;
     struct sr_node *node = running;
-    is_reload_owed = node == NULL;
+    reload_pending = node == NULL;
     if (node != NULL) {
-        sr_node_ask_reload(node);
+        sr_node_request_reload(node);
     }
 }
 
@@ -68,7 +68,7 @@ static void handle_signals(void)
     sr_check(pthread_sigmask(SIG_SETMASK, &none, NULL) == 0);
 }
 
-static void survive_signals(void)
+static void install_early_handlers(void)
 {
     struct sigaction ignore = {.sa_handler = SIG_IGN};
     sr_check(sigaction(SIGPIPE, &ignore, NULL) == 0);
@@ -173,8 +173,8 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
 {
     const struct timespec pause = {.tv_sec = 1};
     static bool is_bootstrapped; /* a restart within the process must find its data */
-    for (unsigned tries = 0; !is_stop_asked; tries++) {
-        int status = is_bootstrapped ? SR_OK : sr_bootstrap(config, &is_stop_asked, err);
+    for (unsigned tries = 0; !stop_requested; tries++) {
+        int status = is_bootstrapped ? SR_OK : sr_bootstrap(config, &stop_requested, err);
         if (status == SR_CLOSED) {
             break;
         }
@@ -212,13 +212,13 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     }
     sr_sealed_respond(NULL);
     running = node;
-    if (atomic_exchange(&is_reload_owed, false)) {
-        sr_node_ask_reload(node);
+    if (atomic_exchange(&reload_pending, false)) {
+        sr_node_request_reload(node);
     }
     sr_systemd_notify("STATUS=running");
     sr_systemd_ready();  /* also without a majority: some node has to be the first */
-    if (is_stop_asked) { /* the signal may have come before running was set */
-        sr_node_ask_stop(node);
+    if (stop_requested) { /* the signal may have come before running was set */
+        sr_node_request_stop(node);
     }
     int status = sr_node_wait(node, ret_restart, &err);
     int code = status == SR_OK ? EXIT_STOPPED : exit_code("stopped serving", &err);
@@ -236,7 +236,7 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
 }
 
 /* Warn of settings that are allowed, but should not stay. */
-static void log_reminders(const struct sr_config *config)
+static void log_config_warnings(const struct sr_config *config)
 {
     if (config->cluster.administrators_count == 0) {
         sr_log(SR_LOG_WARN, "node", "any client may remove members and drain nodes",
@@ -259,13 +259,13 @@ static int run_node(struct sr_config *config)
         sr_sealed_respond(&err);
         return exit_code("cannot join", &err);
     }
-    log_reminders(config);
+    log_config_warnings(config);
     handle_signals();
     sr_descriptors_raise(config->client.connections_max);
     for (;;) {
         bool restart = false;
         int code = run_once(sr_reload_config(), &restart);
-        if (!restart || is_stop_asked) {
+        if (!restart || stop_requested) {
             return code;
         }
     }
@@ -278,7 +278,7 @@ static int wait_sealed(const char *path, struct sr_config **config)
     handle_signals();
     sr_systemd_notify("STATUS=sealed");
     sr_systemd_ready();
-    int status = sr_sealed_wait(path, config, &is_stop_asked, &err);
+    int status = sr_sealed_wait(path, config, &stop_requested, &err);
     if (status == SR_OK) {
         sr_log_set((*config)->log.level, (*config)->log.format);
         return -1;
@@ -291,9 +291,9 @@ static int run_unsealed(char **argv, const char *path, struct sr_config *config)
     sr_check(config != NULL);
     sr_seal_arm(argv, config->data_dir);
     sr_reload_open(path, config);
-    sr_crash_suspects(config->data_dir);
+    sr_crash_set_data_dir(config->data_dir);
     int code = run_node(config);
-    sr_crash_suspects(NULL);
+    sr_crash_set_data_dir(NULL);
     sr_seal_finish();
     sr_reload_close();
     return code;
@@ -309,7 +309,7 @@ int main(int argc, char **argv)
     umask(077);
     sr_secret_protect_process();
     sr_tls_heap_init();
-    survive_signals();
+    install_early_handlers();
     sr_crash_handle();
     bool is_sealed = !arguments.check && sr_sealed_resume(argv[0]);
 
@@ -318,7 +318,7 @@ int main(int argc, char **argv)
     if (sr_config_load(arguments.config, &config, &err) != SR_OK && !is_sealed) {
         char text[SR_ERR_TEXT_MAX + 20];
         int size = snprintf(text, sizeof(text), "strongroomd: %s\n", err.text);
-        sr_log_last_words(text, (size_t)size);
+        sr_log_emergency(text, (size_t)size);
         return EXIT_CONFIG;
     }
     if (arguments.check) {
@@ -335,9 +335,9 @@ int main(int argc, char **argv)
         sr_log_start();
         sr_clock_watch();
         sr_systemd_start();
-        code = sr_sealed_is(config) ? wait_sealed(arguments.config, &config) : -1;
+        code = sr_node_is_sealed(config) ? wait_sealed(arguments.config, &config) : -1;
         code = code < 0 ? run_unsealed(argv, arguments.config, config) : code;
-        sr_log_finish();
+        sr_log_flush();
     }
     sr_config_free(config);
     return code;

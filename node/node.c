@@ -61,7 +61,7 @@ static void on_bulk(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose 
 static void on_snapshot_needed(void *arg, uint64_t member)
 {
     struct sr_node *node = arg;
-    sr_snapshots_want(node->snapshots, member);
+    sr_snapshots_request(node->snapshots, member);
 }
 
 static void on_snapshot_complete(void *arg)
@@ -93,7 +93,7 @@ static int open_storage(struct sr_node *node, struct sr_err *err)
 static int open_client_loops(struct sr_node *node, struct sr_err *err)
 {
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_CLIENT)};
-    node->loop_count = sr_config_client_loops(node->config, LOOPS_MAX);
+    node->loop_count = sr_config_client_threads(node->config, LOOPS_MAX);
     struct sr_rpc_options options = {
         .listen = node->config->client.listen,
         .tls = &tls,
@@ -156,8 +156,8 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .incarnation = node->dir.incarnation,
         .initial_incarnations = node->dir.initial.values,
         .initial_incarnation_count = node->dir.initial.count,
-        .log_keep_bytes = log_keep_bytes(node),
-        .log_keep_entries = config->storage.log_keep_entries,
+        .log_retention_bytes = log_keep_bytes(node),
+        .log_retention_entries = config->storage.log_keep_entries,
         .joins = config->cluster.joined,
         .on_failure = on_failure,
         .on_bulk = on_bulk,
@@ -241,7 +241,7 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
 {
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_ADMIN)};
     struct sr_admin_options options = node->pages;
-    options.open_probes = node->config->admin.open_probes;
+    options.unauthenticated_probes = node->config->admin.open_probes;
     options.tls = tls.port == NULL ? NULL : &tls;
     sr_sealed_close_port();
     int status = sr_admin_start(&options, &node->admin, err);
@@ -251,14 +251,14 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
     return status;
 }
 
-static int bring_up(struct sr_node *node, struct sr_err *err)
+static int start_components(struct sr_node *node, struct sr_err *err)
 {
     int status = sr_datadir_open(node->config, &node->dir, err);
     if (status != SR_OK) {
         return status;
     }
     status = open_storage(node, err);
-    status = status == SR_OK ? sr_node_open_trust(node, err) : status;
+    status = status == SR_OK ? sr_node_open_tls(node, err) : status;
     status = status == SR_OK ? open_client_loops(node, err) : status;
     if (status != SR_OK) {
         return status;
@@ -286,7 +286,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     sr_node_start_services(node, loop_origins);
     status = start_admin(node, err);
     if (status == SR_OK) {
-        sr_node_watch_trust(node);
+        sr_node_watch_tls(node);
     }
     return status;
 }
@@ -297,12 +297,12 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
     node->config = config;
     node->dir.lock_fd = -1;
     sr_check(sem_init(&node->wake, 0, 0) == 0);
-    sr_check(pthread_mutex_init(&node->reloading, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->reload_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->defragment.mutex, NULL) == 0);
-    pthread_mutex_lock(&node->reloading);
-    int status = bring_up(node, err);
+    pthread_mutex_lock(&node->reload_mutex);
+    int status = start_components(node, err);
     atomic_store(&node->stopping, status != SR_OK);
-    pthread_mutex_unlock(&node->reloading);
+    pthread_mutex_unlock(&node->reload_mutex);
     if (status != SR_OK) {
         sr_node_stop(node);
         return status;
@@ -312,7 +312,7 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
            STRONGROOM_VERSION, config->cluster.name, node->dir.member_id,
            sr_config_self(config)->zone, config->client.listen, config->peer.listen,
            config->admin.listen);
-    sr_rotation_serves(node->rotation);
+    sr_rotation_set_serving(node->rotation);
     *ret = node;
     return SR_OK;
 }
@@ -321,16 +321,16 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
 
 int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
 {
-    sr_node_attend(node);
+    sr_node_main_loop(node);
     if (atomic_load(&node->failure) == FAILURE_KNOWN) {
         *err = node->failed;
         if (err->status == SR_CORRUPT) {
-            sr_suspect_mark(node->dir.path);
+            sr_needs_check_set(node->dir.path);
         }
-        sr_leave_remember(&node->dir, node->store, err);
+        sr_shutdown_record_failure(&node->dir, node->store, err);
         return err->status;
     }
-    *ret_restart = (node->restarting || node->reencrypted) && !node->is_stop_asked;
+    *ret_restart = (node->restarting || node->reencrypted) && !node->stop_requested;
     return SR_OK;
 }
 
@@ -340,20 +340,20 @@ static void leave_cluster(struct sr_node *node)
 {
     int failure = atomic_load(&node->failure);
     if (failure == FAILURE_KNOWN) {
-        sr_leave_failed(node->rpc, &node->failed);
+        sr_shutdown_failed(node->rpc, &node->failed);
     } else if (failure == FAILURE_NONE && atomic_load(&node->restarting)) {
-        sr_leave_for_restart(node->rpc);
+        sr_shutdown_for_restart(node->rpc);
     } else if (failure == FAILURE_NONE) {
-        sr_leave(node->config, node->dir.member_id, node->store, node->consensus, node->rpc,
-                 !node->is_drain_asked && !node->reencrypted);
+        sr_shutdown(node->config, node->dir.member_id, node->store, node->consensus, node->rpc,
+                 !node->drain_requested && !node->reencrypted);
     }
 }
 
 void sr_node_stop(struct sr_node *node)
 {
-    pthread_mutex_lock(&node->reloading);
+    pthread_mutex_lock(&node->reload_mutex);
     atomic_store(&node->stopping, true);
-    pthread_mutex_unlock(&node->reloading);
+    pthread_mutex_unlock(&node->reload_mutex);
     sr_certificates_stop(node->certificates);
     if (node->rpc_running) {
         leave_cluster(node);
@@ -381,15 +381,15 @@ void sr_node_stop(struct sr_node *node)
     sr_snapshots_free(node->snapshots);
     sr_rpc_free(node->rpc); /* before the services: it gives them the last answers */
     for (unsigned i = 0; i < node->loop_count; i++) {
-        sr_service_free(node->services[i]);
+        sr_api_free(node->services[i]);
     }
-    sr_node_close_trust(node);
+    sr_node_close_tls(node);
     sr_rotation_free(node->rotation, atomic_load(&node->failure) == FAILURE_NONE);
     sr_raftlog_close(node->log);
     sr_store_close(node->store);
     sr_datadir_close(&node->dir);
     sr_initial_members_close(&node->initial_members);
-    pthread_mutex_destroy(&node->reloading);
+    pthread_mutex_destroy(&node->reload_mutex);
     pthread_mutex_destroy(&node->defragment.mutex);
     sem_destroy(&node->wake);
     sr_free(node);

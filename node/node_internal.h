@@ -28,7 +28,7 @@
 
 struct sr_node {
     const struct sr_config *config; /* a reload sets it, under the mutex */
-    pthread_mutex_t reloading;
+    pthread_mutex_t reload_mutex;
     struct sr_datadir dir;
     struct sr_store *store;
     struct sr_raftlog *log;
@@ -50,18 +50,18 @@ struct sr_node {
     struct sr_initial_members initial_members;
     struct sr_probes *probes;
     struct sr_passwords *passwords;
-    struct sr_service_context service_context;
+    struct sr_api_env api_env;
     struct sr_watch_metrics watch_metrics;
-    struct sr_service *services[LOOPS_MAX];
+    struct sr_api *services[LOOPS_MAX];
     struct sr_admin_options pages;
     struct sr_admin *admin;
     struct sr_certificates *certificates;
     bool rpc_running;
 
     sem_t wake; /* posted when the main thread has something to do */
-    atomic_bool is_stop_asked;
-    atomic_bool is_drain_asked; /* the stop was requested through the API, not by a signal */
-    atomic_bool is_reload_asked;
+    atomic_bool stop_requested;
+    atomic_bool drain_requested; /* the stop was requested through the API, not by a signal */
+    atomic_bool reload_requested;
     atomic_bool stopping;   /* read by the admin port */
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */
     struct sr_defragment_queue defragment;
@@ -80,12 +80,12 @@ size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX]
 /* Give each client loop a service with its origin from @loop_origins, and let the loops run. */
 void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins);
 /* Let the services use the configuration as it is now. @fresh is memory that outlives them. */
-void sr_node_configure_services(struct sr_node *node, struct sr_service_context *fresh);
+void sr_node_configure_services(struct sr_node *node, struct sr_api_env *fresh);
 
 /* ---- attend.c ---- */
 
 /* Do what is asked of the main thread, until the node is to stop. */
-void sr_node_attend(struct sr_node *node);
+void sr_node_main_loop(struct sr_node *node);
 /* Have the audit record what has just happened. A failure is only logged: it must not keep a
  * certificate from being revoked. Blocks; any thread but a loop. */
 void sr_node_audit(struct sr_node *node, const char *operation, const char *text);
@@ -93,9 +93,9 @@ void sr_node_audit(struct sr_node *node, const char *operation, const char *text
 /* ---- trust.c ---- */
 
 /* Make node->certificates. Errors as of sr_tls_bundle_load. */
-int sr_node_open_trust(struct sr_node *node, struct sr_err *err);
+int sr_node_open_tls(struct sr_node *node, struct sr_err *err);
 /* From now on the ports take new files, until sr_certificates_stop. The admin port is up. */
-void sr_node_watch_trust(struct sr_node *node);
-void sr_node_close_trust(struct sr_node *node);
+void sr_node_watch_tls(struct sr_node *node);
+void sr_node_close_tls(struct sr_node *node);
 
 #endif

@@ -36,7 +36,7 @@ static int report(struct sr_err *first, const char *field, const char *text)
 static int check_tls(struct sr_err *first, const struct sr_config *config, enum sr_port port,
                      enum sr_preflight_depth depth)
 {
-    struct sr_tls_files files = sr_renewal_files(config, port);
+    struct sr_tls_files files = sr_port_tls_files(config, port);
     struct sr_err err = {0};
     struct sr_tls_bundle *bundle = NULL;
     struct sr_tls_faults faults;
@@ -87,12 +87,12 @@ static int check_writable(struct sr_err *first, const char *dir)
     if (!ok) {
         return report(first, "data_dir", "this user cannot write or create it");
     }
-    static const char *const parts[] = {"lock", "log", "log/vote", "state", "state/data.mdb"};
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+    static const char *const files[] = {"lock", "log", "log/vote", "state", "state/data.mdb"};
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         struct sr_err err = {0};
-        snprintf(path, sizeof(path), "%s/%s", dir, parts[i]);
+        snprintf(path, sizeof(path), "%s/%s", dir, files[i]);
         if (access(path, R_OK | W_OK) != 0 && errno != ENOENT) {
-            sr_err_errno(&err, SR_IO, errno, "this user cannot write %s", parts[i]);
+            sr_err_errno(&err, SR_IO, errno, "this user cannot write %s", files[i]);
             return report(first, "data_dir", err.text);
         }
     }
@@ -103,7 +103,7 @@ static int check_writable(struct sr_err *first, const char *dir)
 static int check_bootstrap(struct sr_config *config, struct sr_err *err)
 {
     struct sr_bootstrap_state state = {0};
-    int status = sr_rejoin_take(config, err);
+    int status = sr_rejoin_load(config, err);
     if (status == SR_OK && config->cluster.join != NULL && !config->cluster.joined) {
         /* A missing token file must not read as a new directory. */
         return sr_join_check_token(config->cluster.join, err) == SR_OK ? SR_NOT_FOUND : SR_INVALID;
@@ -126,7 +126,7 @@ static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir,
     Strongroom__JoinReply *joined = NULL;
     int status = sr_joined_read(config->data_dir, &joined, err);
     if (status == SR_OK) {
-        status = sr_joined_take(config, joined, err);
+        status = sr_joined_apply(config, joined, err);
         strongroom__join_reply__free_unpacked(joined, NULL);
     }
     if (status == SR_OK || status == SR_NOT_FOUND) {
@@ -136,7 +136,7 @@ static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir,
 }
 
 static int check_data(struct sr_err *first, struct sr_config *config, enum sr_preflight_depth depth,
-                      const atomic_bool *cancelled)
+                      const atomic_bool *canceled)
 {
     struct sr_err err = {0};
     struct sr_master_key_source source = sr_config_master_key(config);
@@ -147,8 +147,8 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
     if (depth < SR_PREFLIGHT_MASTER_KEY) {
         return found;
     }
-    if (sr_master_keys_load(&source, cancelled, &master_keys, &err) != SR_OK) {
-        return cancelled != NULL && *cancelled ? found
+    if (sr_master_keys_load(&source, canceled, &master_keys, &err) != SR_OK) {
+        return canceled != NULL && *canceled ? found
                                                : found + report(first, "master key", err.text);
     }
     char path[PATH_MAX];
@@ -194,10 +194,10 @@ static int check_backup(struct sr_err *first, const struct sr_config_backup *bac
     return found;
 }
 
-int sr_preflight_master_key(struct sr_config *config, const atomic_bool *cancelled,
+int sr_preflight_master_key(struct sr_config *config, const atomic_bool *canceled,
                             struct sr_err *first)
 {
-    return check_data(first, config, SR_PREFLIGHT_MASTER_KEY, cancelled);
+    return check_data(first, config, SR_PREFLIGHT_MASTER_KEY, canceled);
 }
 
 int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first)

@@ -20,7 +20,7 @@
 struct generation {
     struct sr_config *file;
     struct sr_config_merged merged;
-    struct sr_service_context services;
+    struct sr_api_env services;
     struct generation *older;
 };
 
@@ -86,13 +86,13 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
         return sr_err_set(err, SR_INVALID, "data_dir: it cannot change while the node runs");
     }
     /* The master key need not be at hand while the node runs. */
-    bool has_new_source = sr_settings_have(&changes->taken, "kek_");
+    bool has_new_source = sr_settings_have(&changes->applied, "kek_");
     if (sr_preflight(generation->file,
                      has_new_source ? SR_PREFLIGHT_MASTER_KEY : SR_PREFLIGHT_FILES, err) > 0) {
         return SR_INVALID;
     }
     const struct sr_config *config = &generation->merged.config;
-    status = sr_renewal_load(config, prepared->bundles, err);
+    status = sr_port_tls_load(config, prepared->bundles, err);
     return status == SR_OK ? sr_backups_prepare(node->backups, config, &prepared->backups, err)
                            : status;
 }
@@ -115,7 +115,7 @@ static void configure(struct sr_node *node, struct generation *generation)
 }
 
 /* Only the first step can fail. */
-static int commit(struct sr_node *node, struct prepared *prepared, struct sr_settings *taken,
+static int commit(struct sr_node *node, struct prepared *prepared, struct sr_settings *applied,
                   struct sr_err *err)
 {
     bool renewed[SR_PORT_COUNT] = {false};
@@ -124,22 +124,22 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
         return status;
     }
     if (sr_backups_keys_differ(node->backups, prepared->backups) &&
-        !sr_settings_have(taken, "offsite.recovery_keys")) {
-        sr_settings_add(taken, "offsite.recovery_keys");
+        !sr_settings_have(applied, "offsite.recovery_keys")) {
+        sr_settings_add(applied, "offsite.recovery_keys");
     }
-    if (taken->count > 0) {
+    if (applied->count > 0) {
         configure(node, prepared->generation);
         prepared->generation = NULL;
     }
-    if (sr_settings_have(taken, "offsite")) {
+    if (sr_settings_have(applied, "offsite")) {
         sr_backups_switch(node->backups, prepared->backups);
         prepared->backups = NULL;
     }
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
         char name[SR_SETTING_BYTES];
         (void)snprintf(name, sizeof(name), "%s.tls", sr_port_name(i));
-        if (renewed[i] && !sr_settings_have(taken, name)) {
-            sr_settings_add(taken, name);
+        if (renewed[i] && !sr_settings_have(applied, name)) {
+            sr_settings_add(applied, name);
         }
     }
     return SR_OK;
@@ -158,8 +158,8 @@ static const char *join_names(const struct sr_settings *settings, char out[LIST_
 
 static void report_result(int status, const struct sr_config_changes *changes, const struct sr_err *err)
 {
-    char taken[LIST_BYTES];
-    char left[LIST_BYTES];
+    char applied[LIST_BYTES];
+    char deferred[LIST_BYTES];
     results.is_rejected = status != SR_OK;
     if (status != SR_OK) {
         sr_log(SR_LOG_ERROR, "node", "reload refused, nothing has changed", "reason=\"%s\"",
@@ -169,29 +169,29 @@ static void report_result(int status, const struct sr_config_changes *changes, c
     }
     results.need_restart = (unsigned)changes->need_restart.count;
     sr_log(changes->need_restart.count > 0 ? SR_LOG_WARN : SR_LOG_INFO, "node", "reloaded",
-           "changed=\"%s\" needs_restart=\"%s\"", join_names(&changes->taken, taken),
-           join_names(&changes->need_restart, left));
+           "changed=\"%s\" needs_restart=\"%s\"", join_names(&changes->applied, applied),
+           join_names(&changes->need_restart, deferred));
     sr_systemd_notify("STATUS=running");
 }
 
 int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, struct sr_err *err)
 {
     struct prepared prepared = {0};
-    pthread_mutex_lock(&node->reloading);
+    pthread_mutex_lock(&node->reload_mutex);
     int status = node->stopping ? sr_err_set(err, SR_CLOSED, "the node is stopping")
                                 : prepare(node, &prepared, changes, err);
-    status = status == SR_OK ? commit(node, &prepared, &changes->taken, err) : status;
+    status = status == SR_OK ? commit(node, &prepared, &changes->applied, err) : status;
     if (status != SR_OK) {
-        changes->taken.count = changes->need_restart.count = 0;
+        changes->applied.count = changes->need_restart.count = 0;
     }
     report_result(status, changes, err);
-    if (changes->taken.count > 0) {
+    if (changes->applied.count > 0) {
         char names[LIST_BYTES];
-        sr_node_audit(node, "node.reload", join_names(&changes->taken, names));
+        sr_node_audit(node, "node.reload", join_names(&changes->applied, names));
     }
-    sr_renewal_unload(prepared.bundles);
+    sr_port_tls_unload(prepared.bundles);
     sr_backups_discard(prepared.backups);
     free_generations(prepared.generation);
-    pthread_mutex_unlock(&node->reloading);
+    pthread_mutex_unlock(&node->reload_mutex);
     return status;
 }

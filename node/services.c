@@ -20,11 +20,11 @@
 #include "node/seal/seal.h"
 #include "node/snapshot/snapshots.h"
 
-static void ask_stop(void *arg)
+static void request_stop(void *arg)
 {
     struct sr_node *node = arg;
-    atomic_store(&node->is_drain_asked, true);
-    sr_node_ask_stop(node);
+    atomic_store(&node->drain_requested, true);
+    sr_node_request_stop(node);
 }
 
 size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
@@ -64,10 +64,10 @@ static struct sr_key_list *get_keys(void *arg)
     return sr_rotation_list(node->rotation);
 }
 
-static int change_key(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err)
+static int rotate_key(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err)
 {
     const struct sr_node *node = arg;
-    return sr_rotation_change(node->rotation, kind, actor, err);
+    return sr_rotation_rotate(node->rotation, kind, actor, err);
 }
 
 static void get_overview(void *arg, struct sr_cluster_overview *ret)
@@ -128,10 +128,10 @@ static int reload(void *arg, struct sr_config_changes *changes, struct sr_err *e
     return sr_node_reload(arg, changes, err);
 }
 
-static void describe_services(struct sr_node *node, struct sr_service_context *ret)
+static void describe_services(struct sr_node *node, struct sr_api_env *ret)
 {
     const struct sr_config *config = node->config;
-    *ret = (struct sr_service_context){
+    *ret = (struct sr_api_env){
         .cluster_id = node->dir.cluster_id,
         .member_id = node->dir.member_id,
         .members = node->initial_members.members,
@@ -147,30 +147,30 @@ static void describe_services(struct sr_node *node, struct sr_service_context *r
         .request_timeout_ms = config->client.request_timeout_ms,
         .administrators = config->cluster.administrators,
         .administrator_count = config->cluster.administrators_count,
-        .zones_min = (int)config->cluster.zones_min,
+        .zone_failure_tolerance = (int)config->cluster.zones_min,
         .progress = sr_node_progress,
         .feature_level = get_feature_level,
         .backup_status = get_backup_view,
         .version = get_version,
         .start_backup = back_up_now,
         .list_keys = get_keys,
-        .rotate_key = change_key,
+        .rotate_key = rotate_key,
         .defragment = &node->defragment,
         .page = make_page,
-        .request_stop = ask_stop,
+        .request_stop = request_stop,
         .reload = reload,
         .seal = seal,
         .sealing = sr_seal_flag(),
         .certificates = node->certificates,
         .watch_metrics = &node->watch_metrics,
-        .watch_progress_ms = config->client.watch_progress_ms,
+        .watch_progress_interval_ms = config->client.watch_progress_ms,
         .arg = node,
     };
 }
 
-void sr_node_configure_services(struct sr_node *node, struct sr_service_context *fresh)
+void sr_node_configure_services(struct sr_node *node, struct sr_api_env *fresh)
 {
-    struct sr_service_context *last = &node->service_context;
+    struct sr_api_env *last = &node->api_env;
     while (last->next != NULL) {
         last = last->next;
     }
@@ -190,13 +190,13 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
     node->probes = sr_probes_new(&probes);
     node->passwords = sr_passwords_new(&node->origins);
     sr_initial_members_describe(config, &node->initial_members);
-    describe_services(node, &node->service_context);
+    describe_services(node, &node->api_env);
     describe_node(node);
     sr_check(node->loop_count <= LOOPS_MAX);
     for (unsigned i = 0; i < node->loop_count; i++) {
         node->services[i] =
-            sr_service_new(&node->service_context, loop_origins[i], sr_rpc_mailbox(node->rpc, i));
-        struct sr_rpc_handler handler = sr_service_handler(node->services[i]);
+            sr_api_new(&node->api_env, loop_origins[i], sr_rpc_mailbox(node->rpc, i));
+        struct sr_rpc_handler handler = sr_api_handler(node->services[i]);
         sr_rpc_set_handler(node->rpc, i, &handler);
     }
     sr_rpc_start(node->rpc);

@@ -23,7 +23,7 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
                                struct sr_err *err)
 {
     unsigned level = config->cluster.feature_level;
-    unsigned needed = sr_store_cluster_level(store);
+    unsigned needed = sr_store_required_feature_level(store);
     if (sr_store_catalog_epoch(store) > 0 && needed < SR_FEATURE_LEVEL_BACKUP) {
         needed = SR_FEATURE_LEVEL_BACKUP;
     }
@@ -35,22 +35,22 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
 }
 
 /* The opens have checked all pages and all segments. That leaves the records. */
-static int clear_suspicion(const struct sr_config *config, const struct sr_datadir *dir,
+static int run_full_check(const struct sr_config *config, const struct sr_datadir *dir,
                            struct sr_store *store, struct sr_err *err)
 {
     int status = sr_scrub_all(store, err);
     if (status == SR_OK) {
         struct sr_scrub_progress progress = {.completed_ms = sr_clock_wall_ms()};
         sr_scrub_file_write(dir->state_path, &progress);
-        sr_suspect_clear(config->data_dir);
+        sr_needs_check_clear(config->data_dir);
     }
     return status;
 }
 
 static struct sr_install_options options_of(const struct sr_config *config,
-                                            const struct sr_datadir *dir, bool suspect)
+                                            const struct sr_datadir *dir, bool needs_check)
 {
-    uint64_t check_bytes_max = suspect ? 0 : config->storage.start_check_bytes;
+    uint64_t check_bytes_max = needs_check ? 0 : config->storage.start_check_bytes;
     struct sr_store_options store = {
         .dir = dir->state_path,
         .keyring = dir->keyring,
@@ -98,8 +98,8 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
     if (!dir->started || sr_incoming_is_complete(dir)) {
         return SR_OK; /* the start creates or replaces the state first */
     }
-    bool suspect = sr_suspect_is_marked(config->data_dir);
-    struct sr_install_options options = options_of(config, dir, suspect);
+    bool needs_check = sr_needs_check_is_set(config->data_dir);
+    struct sr_install_options options = options_of(config, dir, needs_check);
     struct sr_storage storage = {0};
     options.store.is_read_only = options.log.is_read_only = true;
     int status = open_both(config, &options, &storage, err);
@@ -107,7 +107,7 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
         status = sr_log_check(storage.log, &storage.log_state,
                               sr_store_durable_index(storage.store), err);
     }
-    status = status == SR_OK && suspect ? sr_scrub_all(storage.store, err) : status;
+    status = status == SR_OK && needs_check ? sr_scrub_all(storage.store, err) : status;
     sr_raftlog_close(storage.log);
     sr_store_close(storage.store);
     return status;
@@ -116,12 +116,12 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err)
 {
-    bool suspect = sr_suspect_is_marked(config->data_dir);
-    if (suspect) {
+    bool needs_check = sr_needs_check_is_set(config->data_dir);
+    if (needs_check) {
         sr_log(SR_LOG_WARN, "node", "the start checks all data",
                "reason=\"state/suspect is there: the node has met damage, or has crashed\"");
     }
-    struct sr_install_options options = options_of(config, dir, suspect);
+    struct sr_install_options options = options_of(config, dir, needs_check);
     struct sr_install_options installation = options;
     installation.store.check_bytes_max = 0; /* all of a new state, before the old one goes */
     int status = sr_install(dir, &installation, err);
@@ -134,5 +134,5 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
            " dropped_tail_bytes=%" PRIu64,
            sr_store_revision(ret->store), sr_store_durable_index(ret->store),
            ret->log_state.first_index, ret->log_state.last_index, ret->log_state.dropped_bytes);
-    return suspect ? clear_suspicion(config, dir, ret->store, err) : SR_OK;
+    return needs_check ? run_full_check(config, dir, ret->store, err) : SR_OK;
 }

@@ -56,7 +56,7 @@ static void *keep_alive(void *arg)
         pause_us = PAUSE_US_MAX;
     }
     for (;;) {
-        if (watchdog_us != 0 && sr_pulse_is_missing(watchdog_us / 2 * 1000)) {
+        if (watchdog_us != 0 && sr_loop_heartbeat_is_missing(watchdog_us / 2 * 1000)) {
             sr_log(SR_LOG_ERROR, "node", "an event loop is stuck: the watchdog is not fed", "");
         } else {
             sr_systemd_notify(atomic_load(&is_ready) ? "WATCHDOG=1"

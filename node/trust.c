@@ -9,9 +9,9 @@
 
 static struct sr_tls_bundle *kept[SR_PORT_COUNT]; /* from one node to the next */
 
-int sr_node_open_trust(struct sr_node *node, struct sr_err *err)
+int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
 {
-    int status = kept[SR_PORT_CLIENT] != NULL ? SR_OK : sr_renewal_load(node->config, kept, err);
+    int status = kept[SR_PORT_CLIENT] != NULL ? SR_OK : sr_port_tls_load(node->config, kept, err);
     if (status == SR_OK) {
         node->certificates = sr_certificates_new(kept);
         memset(kept, 0, sizeof(kept));
@@ -19,7 +19,7 @@ int sr_node_open_trust(struct sr_node *node, struct sr_err *err)
     return status;
 }
 
-void sr_node_close_trust(struct sr_node *node)
+void sr_node_close_tls(struct sr_node *node)
 {
     for (enum sr_port i = 0; node->certificates != NULL && i < SR_PORT_COUNT; i++) {
         struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
@@ -60,9 +60,9 @@ static int renew_admin(void *arg, struct sr_tls_bundle *bundle, struct sr_err *e
     return sr_admin_renew_tls(((struct sr_node *)arg)->admin, bundle, err);
 }
 
-void sr_node_watch_trust(struct sr_node *node)
+void sr_node_watch_tls(struct sr_node *node)
 {
     struct sr_certificates_owner owner = {
-        .renew_admin = renew_admin, .on_taken = audit_bundle, .arg = node};
+        .renew_admin = renew_admin, .on_reloaded = audit_bundle, .arg = node};
     sr_certificates_start(node->certificates, &owner);
 }

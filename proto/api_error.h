@@ -82,9 +82,9 @@ enum sr_grpc_code {
     X(REQUEST_ID_REUSED, INVALID_ARGUMENT,                                                         \
       "strongroom: request ID was already used for a different request: nothing was written; use " \
       "a new ID for each write")                                                                   \
-    X(CLUSTER_UNKNOWN, UNAVAILABLE,                                                                \
+    X(MEMBERSHIP_UNKNOWN, UNAVAILABLE,                                                                \
       "strongroom: the record of the cluster's members is not there yet: try again")               \
-    X(CLUSTER_CHANGED, ABORTED,                                                                    \
+    X(MEMBERSHIP_CHANGED, ABORTED,                                                                    \
       "strongroom: the cluster's members have changed meanwhile: look again and repeat")           \
     X(CLUSTER_LEVEL, FAILED_PRECONDITION,                                                          \
       "strongroom: members cannot be changed while one of them runs a version that does not know " \
@@ -116,7 +116,7 @@ enum sr_grpc_code {
     X(STORE_FAILED, UNAVAILABLE,                                                                   \
       "strongroom: this node cannot trust its disk and has stopped serving")                       \
     X(MEMBER_LEAVING, UNAVAILABLE, "strongroom: another member is still being removed: try again") \
-    X(MEMBER_NOT_THERE, FAILED_PRECONDITION,                                                       \
+    X(MEMBER_UNREACHABLE, FAILED_PRECONDITION,                                                       \
       "strongroom: the member does not answer at the new address: start it there first")           \
     X(NOT_ADMINISTRATOR, PERMISSION_DENIED,                                                        \
       "strongroom: only those in cluster.administrators may do this, and the identity in this "    \
@@ -177,7 +177,7 @@ enum sr_grpc_code {
       "strongroom: subject: its records exceed 128 MiB: delete some, then erase it")               \
     X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED,                                                         \
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
-    X(SECOND_PERSON, PERMISSION_DENIED,                                                            \
+    X(SECOND_APPROVER, PERMISSION_DENIED,                                                            \
       "strongroom: an erasure is confirmed by a name in cluster.administrators other than its "    \
       "requester")                                                                                 \
     X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \

@@ -9,7 +9,7 @@
 #include "proto/limits.h"
 
 /* Less than 4 GiB, because the kernel of such a machine keeps a part for itself. */
-#define AMPLE_BYTES (UINT64_C(3) << 30)
+#define FULL_BUDGET_MEMORY_BYTES (UINT64_C(3) << 30)
 
 static const struct {
     size_t limit;
@@ -46,7 +46,7 @@ uint64_t sr_budgets_memory(void)
 size_t sr_budget_cap(enum sr_budget budget, size_t configured)
 {
     uint64_t bytes = sr_budgets_memory();
-    if (bytes == 0 || bytes >= AMPLE_BYTES) {
+    if (bytes == 0 || bytes >= FULL_BUDGET_MEMORY_BYTES) {
         return configured;
     }
     bytes = bytes > SR_MEMORY_BYTES_MIN ? bytes : SR_MEMORY_BYTES_MIN;

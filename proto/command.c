@@ -12,7 +12,7 @@
 
 /* A command that says nothing to this version says nothing to any other one: a field that this
  * version does not know has been refused before. */
-static const char *what_it_lacks(const Strongroom__Command *command)
+static const char *missing_field(const Strongroom__Command *command)
 {
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION__NOT_SET:
@@ -54,9 +54,9 @@ const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_b
     if (command == NULL) {
         return NULL;
     }
-    const char *lack = what_it_lacks(command);
-    if (lack != NULL) {
-        (void)sr_err_set(err, SR_INVALID, "a command without %s", lack);
+    const char *missing = missing_field(command);
+    if (missing != NULL) {
+        (void)sr_err_set(err, SR_INVALID, "a command without %s", missing);
         return NULL;
     }
     if (command->request_id.len != 0 && command->request_id.len != SR_REQUEST_ID_BYTES) {
@@ -75,12 +75,12 @@ int sr_command_check(struct sr_bytes packed, struct sr_err *err)
     struct sr_err local = {0};
     struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    bool good = sr_command_unpack(&arena, packed, &local) != NULL;
+    bool valid = sr_command_unpack(&arena, packed, &local) != NULL;
     sr_arena_close(&arena);
-    if (!good && err != NULL) {
+    if (!valid && err != NULL) {
         *err = local;
     }
-    return good ? SR_OK : local.status;
+    return valid ? SR_OK : local.status;
 }
 
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out)

@@ -72,13 +72,13 @@ static void end_length(struct sr_buf *out, size_t begin)
 
 /* ---- Numbers ---- */
 
-struct whole {
+struct integer {
     bool is_negative;
     uint64_t size; /* without the sign */
 };
 
 /* False: @digits is no whole number, or one of more than 64 bits. */
-static bool parse_whole(struct sr_bytes digits, struct whole *ret)
+static bool parse_integer(struct sr_bytes digits, struct integer *ret)
 {
     bool is_negative = digits.size > 0 && digits.data[0] == '-';
     uint64_t value = 0;
@@ -89,32 +89,32 @@ static bool parse_whole(struct sr_bytes digits, struct whole *ret)
             return false;
         }
     }
-    *ret = (struct whole){.is_negative = is_negative && value > 0, .size = value};
+    *ret = (struct integer){.is_negative = is_negative && value > 0, .size = value};
     return digits.size > is_negative;
 }
 
-/* Whether a field of @type can hold @whole. *ret is what goes on the wire. */
-static bool fit_whole(ProtobufCType type, const struct whole *whole, uint64_t *ret)
+/* Whether a field of @type can hold @integer. *ret is what goes on the wire. */
+static bool encode_integer(ProtobufCType type, const struct integer *integer, uint64_t *ret)
 {
     bool has_sign = type != PROTOBUF_C_TYPE_UINT32 && type != PROTOBUF_C_TYPE_UINT64;
     bool is_long = type != PROTOBUF_C_TYPE_UINT32 && type != PROTOBUF_C_TYPE_INT32;
-    uint64_t most = (is_long ? UINT64_MAX : UINT32_MAX) >> has_sign;
-    *ret = whole->is_negative ? -whole->size : whole->size;
+    uint64_t max = (is_long ? UINT64_MAX : UINT32_MAX) >> has_sign;
+    *ret = integer->is_negative ? -integer->size : integer->size;
     if (type == PROTOBUF_C_TYPE_SINT64) {
-        *ret = *ret << 1 ^ (whole->is_negative ? UINT64_MAX : 0);
+        *ret = *ret << 1 ^ (integer->is_negative ? UINT64_MAX : 0);
     }
-    return whole->is_negative ? has_sign && whole->size <= most + 1 : whole->size <= most;
+    return integer->is_negative ? has_sign && integer->size <= max + 1 : integer->size <= max;
 }
 
 /* What goes on the wire for @json, a number or a text. False: a field of @type cannot hold it. */
-static bool read_whole(const struct packer *packer, ProtobufCType type, const json_t *json,
+static bool read_integer(const struct packer *packer, ProtobufCType type, const json_t *json,
                        uint64_t *ret)
 {
     json_int_t number = json_integer_value(json);
-    struct whole whole = {number < 0, number < 0 ? -(uint64_t)number : (uint64_t)number};
+    struct integer integer = {number < 0, number < 0 ? -(uint64_t)number : (uint64_t)number};
     struct sr_bytes digits =
         json_is_string(json) ? sr_json_utf8(json) : sr_json_large(&packer->tree, json);
-    return (json_is_integer(json) || parse_whole(digits, &whole)) && fit_whole(type, &whole, ret);
+    return (json_is_integer(json) || parse_integer(digits, &integer)) && encode_integer(type, &integer, ret);
 }
 
 static int pack_varint(struct packer *packer, const ProtobufCFieldDescriptor *field, uint64_t value)
@@ -124,13 +124,13 @@ static int pack_varint(struct packer *packer, const ProtobufCFieldDescriptor *fi
     return SR_OK;
 }
 
-static int pack_whole(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
+static int pack_integer(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
     uint64_t value = 0;
     if (!json_is_number(json) && !json_is_string(json)) {
         return sr_err_set(packer->err, SR_INVALID, "a number is expected");
     }
-    if (!read_whole(packer, field->type, json, &value)) {
+    if (!read_integer(packer, field->type, json, &value)) {
         return sr_err_set(packer->err, SR_INVALID, "not a whole number that it can hold");
     }
     return pack_varint(packer, field, value);
@@ -140,7 +140,7 @@ static int pack_enum(struct packer *packer, const ProtobufCFieldDescriptor *fiel
 {
     if (json_is_number(json)) {
         uint64_t number = 0;
-        return read_whole(packer, PROTOBUF_C_TYPE_INT32, json, &number)
+        return read_integer(packer, PROTOBUF_C_TYPE_INT32, json, &number)
                    ? pack_varint(packer, field, number)
                    : sr_err_set(packer->err, SR_INVALID, "not the number of a choice");
     }
@@ -216,7 +216,7 @@ static int pack_value(struct packer *packer, const ProtobufCFieldDescriptor *fie
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
     case PROTOBUF_C_TYPE_UINT64:
-        return pack_whole(packer, field, json);
+        return pack_integer(packer, field, json);
     default:
         sr_check(!"a type that no message of the API has");
         return SR_INTERNAL;
@@ -269,8 +269,8 @@ static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescript
 }
 
 /* A field that comes twice has no clear meaning, nor have two of which only one can be set. */
-static bool is_given_twice(const ProtobufCMessageDescriptor *descriptor,
-                           const ProtobufCFieldDescriptor *field, uint64_t *given)
+static bool is_duplicate_field(const ProtobufCMessageDescriptor *descriptor,
+                           const ProtobufCFieldDescriptor *field, uint64_t *seen)
 {
     sr_check(descriptor->n_fields <= 64);
     uint64_t excluded = UINT64_C(1) << (field - descriptor->fields);
@@ -281,9 +281,9 @@ static bool is_given_twice(const ProtobufCMessageDescriptor *descriptor,
             excluded |= UINT64_C(1) << i;
         }
     }
-    bool is_twice = (*given & excluded) != 0;
-    *given |= UINT64_C(1) << (field - descriptor->fields);
-    return is_twice;
+    bool is_duplicate = (*seen & excluded) != 0;
+    *seen |= UINT64_C(1) << (field - descriptor->fields);
+    return is_duplicate;
 }
 
 /* Of a long path, an error names only the beginning: the reason has to fit, too. */
@@ -306,7 +306,7 @@ static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor 
         return sr_err_set(packer->err, SR_INVALID, "nested deeper than %d levels",
                           SR_MESSAGE_DEPTH_MAX);
     }
-    uint64_t given = 0;
+    uint64_t seen = 0;
     for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at)) {
         const ProtobufCFieldDescriptor *field =
             find_field(descriptor, sr_bytes_of(json_object_iter_key(at)));
@@ -315,7 +315,7 @@ static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor 
             continue;
         }
         int status =
-            is_given_twice(descriptor, field, &given)
+            is_duplicate_field(descriptor, field, &seen)
                 ? sr_err_set(packer->err, SR_INVALID, "given twice, or beside another choice")
                 : pack_field(packer, field, value);
         if (status != SR_OK) {

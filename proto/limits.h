@@ -24,7 +24,7 @@
  * All other writes wait for it, and this many take some tenths of a second. Kubernetes and Patroni
  * look at single keys, locks and elections at one key for each client that waits. Reads and deletes
  * on their own have no such limit, nor have transactions that only read, which run in slices. */
-#define SR_TXN_WORK_MAX 250000
+#define SR_TXN_COST_MAX 250000
 /* Deleted keys count toward that only in a transaction that covers one key with more intervals than
  * this, in its compares and both branches. A lock or an election has two. */
 #define SR_TXN_FREE_PASSES_MAX 8
@@ -44,11 +44,11 @@
 #define SR_DEDUP_RESULT_BYTES_MAX (16 * 1024)
 /* How many request ids are remembered while any member's feature level is below 4. The oldest are
  * forgotten first. */
-#define SR_REMEMBERED_REQUESTS_MAX 65536
+#define SR_DEDUP_ENTRIES_MAX 65536
 /* The same from feature level 4 on, where each id is remembered for ten minutes: enough for 10,000
  * requests a second, at about 32 bytes of memory each. Beyond, requests with new ids are refused.
  */
-#define SR_TIMED_REQUESTS_MAX (1 << 23)
+#define SR_DEDUP_TIMED_ENTRIES_MAX (1 << 23)
 /* The identity in a client certificate: a common name (64 bytes, X.520), or a SPIFFE ID. */
 #define SR_ACTOR_BYTES_MAX 255
 #define SR_SPIFFE_PREFIX   "spiffe://"
@@ -80,7 +80,7 @@
 /* Leases that the leader ends in one tick. The others follow in the next ones. */
 #define SR_LEASES_EXPIRED_MAX 1000
 /* Leases that a member asks the leader about in one question, which must fit into one envelope. */
-#define SR_LEASES_ASKED_MAX 8192
+#define SR_LEASE_QUERIES_MAX 8192
 /* Renewals of one stream that are not answered yet. Beyond, no more are read from it. */
 #define SR_RENEWALS_WAITING_MAX 4096
 
@@ -91,11 +91,11 @@
 #define SR_CONNECTIONS_MAX 10000
 /* Further connections, which have not shown a certificate yet. Beyond, silent and old ones are
  * closed (node/net/guests.h). */
-#define SR_GUESTS_MAX 256
+#define SR_PENDING_HANDSHAKES_MAX 256
 /* Descriptors that clients never get: 256 for connections without a certificate yet, 192 for the
  * peer port, 80 for the admin port, and the rest for the log, the state, snapshots, targets and
  * links. */
-#define SR_DESCRIPTORS_KEPT 704
+#define SR_DESCRIPTORS_RESERVED 704
 /* Memory of all open calls, at about 3.5 KiB each. Beyond, new calls are rejected. */
 #define SR_CALL_BYTES_MAX ((size_t)512 * 1024 * 1024)
 /* Bytes of answers that wait in one connection. Beyond, its next calls wait. */
@@ -178,7 +178,7 @@
  * many for nodes that join. One certificate may have half of them, so that it cannot keep all
  * others waiting. */
 #define SR_PEER_BULK_MAX        4
-#define SR_PEER_BULK_OF_ONE_MAX 2
+#define SR_PEER_BULK_PER_CERT_MAX 2
 /* Bytes a second of a frame on a bulk connection. A slower frame is given up. */
 #define SR_PEER_BULK_RATE_MIN (64 * 1024)
 /* The lowest limit for the rate of snapshots, in bytes a second. With a lower one, and as many
@@ -231,7 +231,7 @@
 /* Sessions of all users, and of one. The oldest end first. A user needs no more than two on each
  * client loop of each node, since these share them. */
 #define SR_SESSIONS_MAX         4096
-#define SR_SESSIONS_OF_USER_MAX 256
+#define SR_SESSIONS_PER_USER_MAX 256
 /* Users whose wrong passwords are counted. The oldest are forgotten first. */
 #define SR_FAILED_LOGINS_MAX 1024
 /* Passwords that wait to be hashed or checked, on all client loops. Beyond, logins are refused. */
@@ -241,7 +241,7 @@
 /* A longer password is refused: hashing it would take others' time. */
 #define SR_PASSWORD_BYTES_MAX 1024
 /* Users whose last good login a client loop remembers. */
-#define SR_LOGINS_REMEMBERED_MAX 256
+#define SR_LOGIN_CACHE_MAX 256
 
 /* ---- Backups ---- */
 
@@ -281,7 +281,7 @@
 /* LMDB readers: a view for each client loop, snapshots, tools. */
 #define SR_VIEWS_MAX 126
 /* The keys, or KiB of values, that a long read looks at before it lets others use its loop. */
-#define SR_READ_SLICE_KEYS 1000
+#define SR_READ_BATCH_KEYS 1000
 /* Snapshots of the state that are being read at a time. */
 #define SR_SNAPSHOT_READERS_MAX 8
 /* Compaction leaves old versions for the next incremental backup: at most this many revisions, and
@@ -289,7 +289,7 @@
 #define SR_KEEP_REVISIONS_MAX ((int64_t)500000)
 #define SR_KEEP_MS_MAX        ((uint64_t)10 * 60 * 1000)
 /* Versions that compaction removes in one transaction. */
-#define SR_COMPACTION_SLICE_EVENTS 10000
+#define SR_COMPACTION_BATCH_EVENTS 10000
 
 /* Prefixes whose reads are audited: in one node's configuration, and in the policy. */
 #define SR_AUDIT_READS_MAX        64

@@ -198,9 +198,9 @@ static void arena_free(void *arg, void *memory)
     (void)memory;
 }
 
-static void forget_unknown(ProtobufCMessage *message);
+static void drop_unknown(ProtobufCMessage *message);
 
-static void forget_unknown_in_field(ProtobufCMessage *message,
+static void drop_unknown_in_field(ProtobufCMessage *message,
                                     const ProtobufCFieldDescriptor *field)
 {
     uint8_t *base = (uint8_t *)message;
@@ -209,7 +209,7 @@ static void forget_unknown_in_field(ProtobufCMessage *message,
         size_t count = *(size_t *)(void *)(base + field->quantifier_offset);
         ProtobufCMessage **items = *(ProtobufCMessage ***)member;
         for (size_t i = 0; i < count; i++) {
-            forget_unknown(items[i]);
+            drop_unknown(items[i]);
         }
         return;
     }
@@ -219,20 +219,20 @@ static void forget_unknown_in_field(ProtobufCMessage *message,
     }
     ProtobufCMessage *item = *(ProtobufCMessage **)member;
     if (item != NULL) {
-        forget_unknown(item);
+        drop_unknown(item);
     }
 }
 
 /* protobuf-c would pack unknown fields again, and so a client could put anything into the log. This
  * recurses no deeper than the walk has allowed. */
-static void forget_unknown(ProtobufCMessage *message)
+static void drop_unknown(ProtobufCMessage *message)
 {
     message->n_unknown_fields = 0;
     message->unknown_fields = NULL;
     const ProtobufCMessageDescriptor *descriptor = message->descriptor;
     for (unsigned i = 0; i < descriptor->n_fields; i++) {
         if (descriptor->fields[i].type == PROTOBUF_C_TYPE_MESSAGE) {
-            forget_unknown_in_field(message, &descriptor->fields[i]);
+            drop_unknown_in_field(message, &descriptor->fields[i]);
         }
     }
 }
@@ -264,7 +264,7 @@ ProtobufCMessage *sr_message_unpack(const ProtobufCMessageDescriptor *descriptor
     }
     ProtobufCMessage *message = unpack_checked(descriptor, arena, data, size, err);
     if (message != NULL && unknown) {
-        forget_unknown(message);
+        drop_unknown(message);
     }
     return message;
 }

@@ -11,7 +11,7 @@
 enum wire_type { VARINT = 0, FIXED64 = 1, BYTES = 2 };
 
 /* Pass the tag of a field, if that comes next. */
-static inline bool has(struct sr_reader *reader, unsigned number, enum wire_type type)
+static inline bool accept_tag(struct sr_reader *reader, unsigned number, enum wire_type type)
 {
     uint8_t tag[2];
     size_t size = (size_t)(sr_put_varint(tag, number << 3 | type) - tag);
@@ -26,7 +26,7 @@ static inline bool has(struct sr_reader *reader, unsigned number, enum wire_type
 
 static inline uint64_t take_number(struct sr_reader *reader, unsigned number, uint64_t max)
 {
-    if (!has(reader, number, VARINT)) {
+    if (!accept_tag(reader, number, VARINT)) {
         return 0;
     }
     uint64_t value = sr_read_varint(reader);
@@ -37,13 +37,13 @@ static inline uint64_t take_number(struct sr_reader *reader, unsigned number, ui
 
 static inline uint64_t take_fixed(struct sr_reader *reader, unsigned number)
 {
-    return has(reader, number, FIXED64) ? __builtin_bswap64(sr_read_u64(reader)) : 0;
+    return accept_tag(reader, number, FIXED64) ? __builtin_bswap64(sr_read_u64(reader)) : 0;
 }
 
 /* Its data is NULL if the field is not there. */
 static inline struct sr_bytes take(struct sr_reader *reader, unsigned number)
 {
-    if (!has(reader, number, BYTES)) {
+    if (!accept_tag(reader, number, BYTES)) {
         return (struct sr_bytes){0};
     }
     size_t before = reader->offset;
@@ -78,7 +78,7 @@ static inline char *take_name(struct sr_reader *reader, unsigned number,
     return out;
 }
 
-static bool is_used_up(const struct sr_reader *reader)
+static bool is_consumed(const struct sr_reader *reader)
 {
     return !reader->failed && reader->offset == reader->size;
 }
@@ -95,7 +95,7 @@ static bool unpack_put(struct sr_bytes packed, struct sr_put_command *ret)
     put->prev_kv = take_number(&reader, 4, 1) != 0;
     put->ignore_value = take_number(&reader, 5, 1) != 0;
     put->ignore_lease = take_number(&reader, 6, 1) != 0;
-    return is_used_up(&reader);
+    return is_consumed(&reader);
 }
 
 static bool unpack_caller(struct sr_bytes packed, struct sr_put_command *ret)
@@ -107,7 +107,7 @@ static bool unpack_caller(struct sr_bytes packed, struct sr_put_command *ret)
     caller->user = take_name(&reader, 1, ret->user);
     caller->password_revision = take_number(&reader, 2, UINT64_MAX);
     caller->administrator = take_number(&reader, 3, 1) != 0;
-    return is_used_up(&reader);
+    return is_consumed(&reader);
 }
 
 bool sr_put_command_unpack(struct sr_bytes packed, struct sr_put_command *ret)
@@ -129,6 +129,6 @@ bool sr_put_command_unpack(struct sr_bytes packed, struct sr_put_command *ret)
     command->subjects_known = take_number(&reader, 22, 1) != 0;
     command->request_digest = take_fixed(&reader, 23);
     reader.failed |= command->request_id.len != 0 && command->request_id.len != SR_REQUEST_ID_BYTES;
-    return is_used_up(&reader) && put.data != NULL && unpack_put(put, ret) &&
+    return is_consumed(&reader) && put.data != NULL && unpack_put(put, ret) &&
            (caller.data == NULL || unpack_caller(caller, ret));
 }

@@ -208,8 +208,8 @@ bool sr_to_json_next(struct sr_to_json *writer, size_t size, struct sr_buf *out)
 {
     struct sr_json json = {.out = out, .comma = writer->comma};
     size_t begin = out->size;
-    if (!writer->has_begun) {
-        writer->has_begun = true;
+    if (!writer->started) {
+        writer->started = true;
         sr_json_begin(&json, NULL, '{');
     }
     while (writer->depth > 0 && out->size - begin < size) {

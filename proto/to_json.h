@@ -17,7 +17,7 @@
 struct sr_to_json {
     struct sr_bytes message; /* borrowed */
     size_t at;               /* how much of it has been written */
-    bool has_begun;
+    bool started;
     bool comma; /* what comes next in the JSON needs one */
     struct sr_to_json_level *levels;
     size_t depth;

@@ -84,7 +84,7 @@ static bool reaches(const struct span *span, struct sr_bytes key)
 }
 
 /* Whether both put the same key. */
-static bool puts_meet(const struct touched *a, const struct touched *b)
+static bool puts_overlap(const struct touched *a, const struct touched *b)
 {
     size_t i = 0;
     size_t j = 0;
@@ -204,21 +204,21 @@ static bool collect_nested(const Etcdserverpb__TxnRequest *txn, struct touched *
 {
     struct touched success = {0};
     struct touched failure = {0};
-    bool fine = collect_ops(txn->success, txn->n_success, &success) &&
+    bool ok = collect_ops(txn->success, txn->n_success, &success) &&
                 collect_ops(txn->failure, txn->n_failure, &failure);
-    if (fine) {
+    if (ok) {
         merge_puts(&success, &failure);
-        fine = !puts_meet(level, &success) && !puts_are_deleted(&success, level) &&
+        ok = !puts_overlap(level, &success) && !puts_are_deleted(&success, level) &&
                !puts_are_deleted(level, &success) && !puts_are_deleted(level, &failure);
     }
-    if (fine) {
+    if (ok) {
         merge_puts(level, &success);
         merge_dels(level, &success);
         merge_dels(level, &failure);
     }
     touched_close(&success);
     touched_close(&failure);
-    return fine;
+    return ok;
 }
 
 /* Collect what a branch puts and deletes. False when it changes a key twice; @ret must be closed
@@ -226,27 +226,27 @@ static bool collect_nested(const Etcdserverpb__TxnRequest *txn, struct touched *
 static bool collect_ops(Etcdserverpb__RequestOp *const *ops, size_t count, struct touched *ret)
 {
     struct touched own = {0};
-    bool fine = collect_own(ops, count, &own);
-    if (fine) {
+    bool ok = collect_own(ops, count, &own);
+    if (ok) {
         merge_dels(ret, &own); /* first, wherever they stand among the nested ones */
     }
-    for (size_t i = 0; fine && i < count; i++) {
+    for (size_t i = 0; ok && i < count; i++) {
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            fine = collect_nested(ops[i]->request_txn, ret);
+            ok = collect_nested(ops[i]->request_txn, ret);
         }
     }
-    if (fine) {
-        fine = !puts_meet(ret, &own) && !puts_are_deleted(&own, ret);
+    if (ok) {
+        ok = !puts_overlap(ret, &own) && !puts_are_deleted(&own, ret);
         merge_puts(ret, &own);
     }
     touched_close(&own);
-    return fine;
+    return ok;
 }
 
-bool sr_txn_keys_given_twice(Etcdserverpb__RequestOp *const *ops, size_t count)
+bool sr_txn_has_duplicate_keys(Etcdserverpb__RequestOp *const *ops, size_t count)
 {
     struct touched all = {0};
-    bool fine = collect_ops(ops, count, &all);
+    bool ok = collect_ops(ops, count, &all);
     touched_close(&all);
-    return !fine;
+    return !ok;
 }

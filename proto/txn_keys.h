@@ -12,6 +12,6 @@
 #include "proto/rpc.pb-c.h"
 
 /* Whether the operations of one branch break the rule. They must be valid one by one. */
-bool sr_txn_keys_given_twice(Etcdserverpb__RequestOp *const *ops, size_t count);
+bool sr_txn_has_duplicate_keys(Etcdserverpb__RequestOp *const *ops, size_t count);
 
 #endif

@@ -90,8 +90,8 @@ static size_t max_of(size_t a, size_t b)
 /* @budget ends the recursion: a transaction with another one in it uses at least 1 of it. */
 static enum sr_api_error validate_txn(const Etcdserverpb__TxnRequest *request, size_t budget)
 {
-    size_t weight = max_of(request->n_compare, max_of(request->n_success, request->n_failure));
-    if (weight > budget) {
+    size_t cost = max_of(request->n_compare, max_of(request->n_success, request->n_failure));
+    if (cost > budget) {
         return SR_API_TOO_MANY_OPS;
     }
     for (size_t i = 0; i < request->n_compare; i++) {
@@ -99,11 +99,11 @@ static enum sr_api_error validate_txn(const Etcdserverpb__TxnRequest *request, s
             return SR_API_KEY_NOT_PROVIDED;
         }
     }
-    enum sr_api_error error = validate_ops(request->success, request->n_success, budget - weight);
+    enum sr_api_error error = validate_ops(request->success, request->n_success, budget - cost);
     if (error != SR_API_NONE) {
         return error;
     }
-    return validate_ops(request->failure, request->n_failure, budget - weight);
+    return validate_ops(request->failure, request->n_failure, budget - cost);
 }
 
 enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request)
@@ -112,9 +112,9 @@ enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request)
     if (error != SR_API_NONE) {
         return error;
     }
-    bool twice = sr_txn_keys_given_twice(request->success, request->n_success) ||
-                 sr_txn_keys_given_twice(request->failure, request->n_failure);
-    return twice ? SR_API_DUPLICATE_KEY : SR_API_NONE;
+    bool duplicate = sr_txn_has_duplicate_keys(request->success, request->n_success) ||
+                 sr_txn_has_duplicate_keys(request->failure, request->n_failure);
+    return duplicate ? SR_API_DUPLICATE_KEY : SR_API_NONE;
 }
 
 static bool all_ranges(Etcdserverpb__RequestOp *const *ops, size_t count, bool serializable)

@@ -66,7 +66,7 @@ static const struct audit_action {
                {"export", 1, 1, "FKERCIPV", audit_export},
                {"verify", 0, AUDIT_COPIES_MAX, "fmanFKERCIPV", audit_verify},
                {"status", 0, 0, "", audit_show_status},
-               {"adopt", 0, 0, "", audit_adopt},
+               {"adopt", 0, 0, "", audit_apply_policy},
                {0}};
 
 /* The first two are only for search, where they hide those of REMOTE_OPTIONS. */
@@ -96,9 +96,9 @@ static const struct option options[] = {
     REMOTE_OPTIONS,
     {0}};
 
-static int require(const struct audit *audit, bool holds, const char *otherwise)
+static int require(const struct audit *audit, bool condition, const char *message)
 {
-    return holds ? EXIT_DONE : output_failure(audit->command, EXIT_USAGE, NULL, "%s", otherwise);
+    return condition ? EXIT_DONE : output_failure(audit->command, EXIT_USAGE, NULL, "%s", message);
 }
 
 /* The options that say where moved entries are, and how to decrypt them. */
@@ -125,7 +125,7 @@ static int take_source_option(struct audit *audit, int option, const char *value
     return EXIT_DONE;
 }
 
-static int take_option(struct audit *audit, int option, char *value)
+static int parse_option(struct audit *audit, int option, char *value)
 {
     struct audit_query *query = &audit->query;
     struct sr_audit_anchor anchor = {0};
@@ -184,7 +184,7 @@ static int run(struct audit *audit, const struct audit_action *action, int argc,
         code = sr_remote_option(&audit->remote, option, optarg);
         if (code == -1) {
             code = action->name != NULL && strchr(action->letters, option) != NULL
-                       ? take_option(audit, option, optarg)
+                       ? parse_option(audit, option, optarg)
                        : require(audit, false, "an option does not belong to this action");
         }
     }

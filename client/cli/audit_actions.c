@@ -18,47 +18,47 @@
 
 int audit_fail(const struct audit *audit)
 {
-    const char *advice = NULL;
+    const char *hint = NULL;
     switch (audit->err.status) {
     case SR_CORRUPT:
-        advice = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
+        hint = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
         break;
     case SR_NOT_FOUND:
-        advice = audit->log.moved.target_count > 0
+        hint = audit->log.moved.target_count > 0
                      ? "check --from, and run it again"
                      : "set audit.enabled in the configuration; all members need feature level 7";
         break;
     case SR_KEY:
-        advice = "add --recovery-key for a key that was in use when these entries were moved";
+        hint = "add --recovery-key for a key that was in use when these entries were moved";
         break;
     case SR_AGAIN:
-        advice = "run it again";
+        hint = "run it again";
         break;
     case SR_REJECTED:
-        advice = audit->remote.advice != NULL ? audit->remote.advice
+        hint = audit->remote.hint != NULL ? audit->remote.hint
                                               : "look at `strongroom status`, and try again";
         break;
     default:
-        advice = "check the path, its permissions, and the room on its disk";
+        hint = "check the path, its permissions, and the room on its disk";
     }
-    return output_failure(audit->command, EXIT_FAILED, advice, "%s", audit->err.text);
+    return output_failure(audit->command, EXIT_FAILED, hint, "%s", audit->err.text);
 }
 
 /* Print for people what @copy has, and return the same for programs. */
 static json_t *print_copy(const struct sr_audit_copy *copy)
 {
-    const struct sr_audit_proof *proof = &copy->proof;
-    uint64_t first = proof->mark.base.number + 1;
+    const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
+    uint64_t first = checkpoint->prune_record.base.number + 1;
     char head[SR_AUDIT_LINK_CHARS];
     char signer[SR_FINGERPRINT_CHARS + 1];
     char time[SR_RFC3339_CHARS];
-    sr_fingerprint(proof->signer, signer);
+    sr_fingerprint(checkpoint->signer, signer);
     output_result(
         NULL,
         "%s: entries %" PRIu64 " to %" PRIu64 ", as of %s\n  head       %s\n  signed by  %s\n",
-        copy->name, first, proof->head.number, sr_rfc3339_text(proof->said->time_ms, time),
-        sr_audit_link_text(&proof->head, head), signer);
-    uint64_t moved = sr_audit_proof_lacks_moved(proof) ? first - 1 - proof->expiry.base.number : 0;
+        copy->name, first, checkpoint->head.number, sr_rfc3339_text(checkpoint->message->time_ms, time),
+        sr_audit_link_text(&checkpoint->head, head), signer);
+    uint64_t moved = sr_audit_proof_lacks_moved(checkpoint) ? first - 1 - checkpoint->expiry.base.number : 0;
     if (moved > 0) {
         output_result(NULL, "  moved      %" PRIu64 " earlier entries are at the backup targets\n",
                       moved);
@@ -72,7 +72,7 @@ static json_t *print_copy(const struct sr_audit_copy *copy)
     }
     return json_pack("{so? sI sI sI ss ss ss sI}", "source", json_string(copy->name), "moved",
                      (json_int_t)moved, "first", (json_int_t)first, "last",
-                     (json_int_t)proof->head.number, "time", time, "head", head, "signed_by",
+                     (json_int_t)checkpoint->head.number, "time", time, "head", head, "signed_by",
                      signer, "anchored_until", (json_int_t)copy->confirmed);
 }
 
@@ -93,34 +93,34 @@ static void print_policy(const char *title, const json_t *policy)
 
 /* ---- Who has signed ---- */
 
-static bool is_signed_by(const struct sr_audit_proof *proof, const uint8_t key[SR_SIGNING_BYTES])
+static bool is_signed_by(const struct sr_audit_checkpoint *checkpoint, const uint8_t key[SR_SIGNING_BYTES])
 {
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     sr_fingerprint(key, fingerprint);
-    return sr_audit_proof_is_by(proof, fingerprint);
+    return sr_audit_checkpoint_is_signed_by(checkpoint, fingerprint);
 }
 
 /* Why the signer of the file @copy is not to be trusted. NULL: nothing speaks against it. */
 static const char *check_signer_trust(const struct audit *audit, const struct sr_audit_copy *copy)
 {
     const struct audit_log *log = &audit->log;
-    const struct sr_audit_proof *proof = &copy->proof;
+    const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
     const struct sr_audit_copy *last = log->copies[log->count - 1];
     bool signs_manifests = false;
     for (size_t at = 0; at < log->signers.size; at += SR_SIGNING_BYTES) {
-        signs_manifests = signs_manifests || is_signed_by(proof, log->signers.data + at);
+        signs_manifests = signs_manifests || is_signed_by(checkpoint, log->signers.data + at);
     }
-    if (signs_manifests && proof->head.number > log->newest_anchor &&
-        !sr_audit_proof_is_by(proof, log->newest_signer)) {
+    if (signs_manifests && checkpoint->head.number > log->newest_anchor &&
+        !sr_audit_checkpoint_is_signed_by(checkpoint, log->newest_signer)) {
         return "it is newer than the manifests, and its signer was replaced before them";
     }
     if (audit->signed_by != NULL) {
-        return sr_audit_proof_is_by(proof, audit->signed_by)
+        return sr_audit_checkpoint_is_signed_by(checkpoint, audit->signed_by)
                    ? NULL
                    : "its signer is not that of --signed-by, nor a successor";
     }
     if (last->is_current) {
-        return is_signed_by(&last->proof, proof->signer)
+        return is_signed_by(&last->checkpoint, checkpoint->signer)
                    ? NULL
                    : "these nodes never signed with its key; after a restore, use --signed-by";
     }
@@ -144,7 +144,7 @@ static int check_signers(struct audit *audit)
             return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the proof: foreign: %s", copy->name,
                               error);
         }
-        if (last->is_current && copy->proof.head.number <= last->proof.mark.base.number) {
+        if (last->is_current && copy->checkpoint.head.number <= last->checkpoint.prune_record.base.number) {
             return sr_err_set(&audit->err, SR_CORRUPT,
                               "%s: unanchored: the nodes have pruned all of its entries",
                               copy->name);
@@ -171,11 +171,11 @@ static int cover_moved(struct audit *audit, const char *action)
     if (audit->from_count > 0) {
         return audit_log_add_moved(log, &audit->err);
     }
-    if (sr_audit_proof_lacks_moved(&last->proof)) {
+    if (sr_audit_proof_lacks_moved(&last->checkpoint)) {
         output_warning("entries %" PRIu64 " to %" PRIu64
                        " were moved to the backup targets and are NOT included: run "
                        "`strongroom audit %s --from URL --recovery-key FILE` to include them",
-                       last->proof.expiry.base.number + 1, last->proof.mark.base.number, action);
+                       last->checkpoint.expiry.base.number + 1, last->checkpoint.prune_record.base.number, action);
     }
     return SR_OK;
 }
@@ -199,7 +199,7 @@ int audit_show_status(struct audit *audit)
     return EXIT_DONE;
 }
 
-int audit_adopt(struct audit *audit)
+int audit_apply_policy(struct audit *audit)
 {
     Strongroom__V1__AuditApplyPolicyRequest request = STRONGROOM__V1__AUDIT_APPLY_POLICY_REQUEST__INIT;
     return sr_remote_call(&audit->remote, "/strongroom.v1.Audit/Adopt", REMOTE_CHANGE,
@@ -244,7 +244,7 @@ int audit_export(struct audit *audit)
                               "create %s: %s", path, strerror(errno));
     }
     int status =
-        sr_audit_export_write(file, (struct sr_bytes){log->proof.data, log->proof.size}, err);
+        sr_audit_export_write(file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err);
     status = status == SR_OK ? audit_log_verify(log, write_block, file, err) : status;
     if (status == SR_OK && (fflush(file) != 0 || fsync(fd) != 0)) {
         status = sr_err_errno(err, SR_IO, errno, "write %s", path);
@@ -267,7 +267,7 @@ int audit_verify(struct audit *audit)
         /* Nodes must still have what a file has. Another file may just be older. */
         struct sr_audit_anchor head = {.time_ms = UINT64_MAX};
         if (status == SR_OK && audit->with_nodes) {
-            head.link = log->copies[i]->proof.head;
+            head.link = log->copies[i]->checkpoint.head;
             sr_buf_append(&log->anchors, &head, sizeof(head));
         }
     }
@@ -282,16 +282,16 @@ int audit_verify(struct audit *audit)
     for (size_t i = 0; i < log->count; i++) {
         json_array_append_new(copies, print_copy(log->copies[i]));
     }
-    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreached) == 0, "copies",
-                            copies, "not_verified", log->unreached),
+    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreachable) == 0, "copies",
+                            copies, "not_verified", log->unreachable),
                   "the audit log is whole in %s\n",
                   log->count == 1 ? "this copy"
                                   : "these copies, and they agree where they overlap");
     int code = EXIT_DONE;
-    for (size_t i = 0; i < json_array_size(log->unreached); i++) {
+    for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
         code = output_failure(
             audit->command, EXIT_FAILED, "read that member's log, start it, and verify again",
-            "not verified: %s", json_string_value(json_array_get(log->unreached, i)));
+            "not verified: %s", json_string_value(json_array_get(log->unreachable, i)));
     }
     return code;
 }

@@ -25,7 +25,7 @@ struct audit {
 
 /* Each prints its result, or why it has failed, and returns the exit code. */
 int audit_show_status(struct audit *audit);
-int audit_adopt(struct audit *audit);
+int audit_apply_policy(struct audit *audit);
 int audit_search(struct audit *audit);
 int audit_export(struct audit *audit);
 int audit_verify(struct audit *audit);

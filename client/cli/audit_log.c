@@ -15,7 +15,7 @@
 #include "storage/keys/signed.h"
 
 /* A manifest and a proof may have their times from different nodes. */
-#define CLOCKS_APART_MS 5000
+#define CLOCK_SKEW_MS 5000
 
 /* ---- Nodes ---- */
 
@@ -26,7 +26,7 @@ struct node_copy {
     struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
 };
 
-static void *ask(struct sr_remote *remote, const char *method, const ProtobufCMessage *request,
+static void *call_node(struct sr_remote *remote, const char *method, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *descriptor, struct sr_err *err)
 {
     enum sr_grpc_code code = SR_GRPC_OK;
@@ -43,7 +43,7 @@ static const Strongroom__V1__AuditStatusResponse *ask_status(struct sr_remote *r
                                                              struct sr_err *err)
 {
     Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
-    return ask(remote, "/strongroom.v1.Audit/Status", &request.base,
+    return call_node(remote, "/strongroom.v1.Audit/Status", &request.base,
                &strongroom__v1__audit_status_response__descriptor, err);
 }
 
@@ -52,17 +52,17 @@ static int find_newly_moved(struct node_copy *node, struct sr_err *err)
 {
     const Strongroom__V1__AuditStatusResponse *response = ask_status(&node->remote, err);
     uint64_t at = node->copy.at.number;
-    struct sr_audit_proof now = {0};
+    struct sr_audit_checkpoint now = {0};
     int status = response == NULL
                      ? err->status
-                     : sr_audit_proof_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
+                     : sr_audit_checkpoint_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
                                            &now, err);
     if (status == SR_OK) {
-        status = now.expiry.base.number <= at && at < now.mark.base.number
-                     ? sr_audit_segments_find(node->moved, at, &now.mark.base, err)
+        status = now.expiry.base.number <= at && at < now.prune_record.base.number
+                     ? sr_audit_segments_find(node->moved, at, &now.prune_record.base, err)
                      : sr_err_set(err, SR_AGAIN, "the node no longer gives the next entry");
     }
-    sr_audit_proof_close(&now);
+    sr_audit_checkpoint_close(&now);
     return status;
 }
 
@@ -74,7 +74,7 @@ static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, 
         request.after = copy->at.number;
         sr_arena_reset(&node->remote.arena);
         const Strongroom__V1__AuditReadResponse *response =
-            ask(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
+            call_node(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
                 &strongroom__v1__audit_read_response__descriptor, err);
         if (response == NULL) {
             return err->status;
@@ -83,10 +83,10 @@ static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, 
     }
     return sr_audit_block_read(&node->page, ret)
                ? SR_OK
-               : sr_audit_fault(err, copy->at.number + 1, "truncated: the node does not give it");
+               : sr_audit_corrupt(err, copy->at.number + 1, "truncated: the node does not give it");
 }
 
-static int next_of_node(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
+static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
 {
     struct node_copy *node = sr_container(copy, struct node_copy, copy);
     if (node->moved == NULL || copy->at.number >= node->moved->until) {
@@ -104,10 +104,10 @@ static int next_of_node(struct sr_audit_copy *copy, struct sr_audit_block *ret, 
 int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
 {
     struct sr_audit_copy *copy = log->copies[log->count - 1];
-    struct sr_audit_link until = copy->proof.mark.base;
+    struct sr_audit_link until = copy->checkpoint.prune_record.base;
     sr_container(copy, struct node_copy, copy)->moved = &log->moved;
-    copy->proof.mark = copy->proof.expiry;
-    return sr_audit_segments_find(&log->moved, copy->proof.mark.base.number, &until, err);
+    copy->checkpoint.prune_record = copy->checkpoint.expiry;
+    return sr_audit_segments_find(&log->moved, copy->checkpoint.prune_record.base.number, &until, err);
 }
 
 static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
@@ -121,7 +121,7 @@ static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
                      is_on ? (json_int_t)policy->retention_ms : 0);
 }
 
-static int too_many(struct sr_err *err)
+static int fail_too_many_copies(struct sr_err *err)
 {
     return sr_err_set(err, SR_LIMIT, "more than %d copies", AUDIT_COPIES_MAX);
 }
@@ -130,12 +130,12 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
 {
     const Strongroom__V1__AuditStatusResponse *response = ask_status(remote, err);
     if (response == NULL || log->count == AUDIT_COPIES_MAX) {
-        return response == NULL ? err->status : too_many(err);
+        return response == NULL ? err->status : fail_too_many_copies(err);
     }
     if (log->policy == NULL) {
         log->policy = policy_json(response->policy);
         log->configured = policy_json(response->configured);
-        sr_buf_append(&log->proof, response->checkpoint.data, response->checkpoint.len);
+        sr_buf_append(&log->checkpoint, response->checkpoint.data, response->checkpoint.len);
     }
     if (response->checkpoint.len == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log", remote->last_endpoint);
@@ -144,23 +144,23 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     sr_remote_open_like(&node->remote, remote);
     sr_remote_redirect(&node->remote, &remote->client_url, 1);
     node->copy.name = node->remote.endpoints[0];
-    node->copy.next = next_of_node;
+    node->copy.next = read_node_block;
     node->copy.is_current = true;
     log->copies[log->count++] = &node->copy;
-    return sr_audit_proof_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
-                               &node->copy.proof, err);
+    return sr_audit_checkpoint_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
+                               &node->copy.checkpoint, err);
 }
 
 int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const Etcdserverpb__MemberListResponse *response =
-        ask(remote, "/etcdserverpb.Cluster/MemberList", &request.base,
+        call_node(remote, "/etcdserverpb.Cluster/MemberList", &request.base,
             &etcdserverpb__member_list_response__descriptor, err);
     size_t before = log->count;
     int status =
         response == NULL ? err->status : sr_err_set(err, SR_REJECTED, "no member has an address");
-    log->unreached = json_array();
+    log->unreachable = json_array();
     for (size_t i = 0; response != NULL && status != SR_CORRUPT && i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
         struct sr_remote one = {0};
@@ -171,8 +171,8 @@ int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struc
         sr_remote_redirect(&one, member->clienturls, member->n_clienturls);
         status = audit_log_add_node(log, &one, err);
         if (status != SR_OK) {
-            json_array_append_new(log->unreached, json_sprintf("%s: %s", member->name, err->text));
-            remote->advice = one.advice;
+            json_array_append_new(log->unreachable, json_sprintf("%s: %s", member->name, err->text));
+            remote->hint = one.hint;
         }
         sr_remote_close(&one);
     }
@@ -184,7 +184,7 @@ int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struc
 int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *err)
 {
     if (log->count == AUDIT_COPIES_MAX) {
-        return too_many(err);
+        return fail_too_many_copies(err);
     }
     FILE *file = fopen(path, "rbe");
     if (file == NULL) {
@@ -206,7 +206,7 @@ static int add_manifest(struct audit_log *log, const char *path, struct sr_err *
     }
     if (status == SR_OK && manifest->body->audit_until > 0) {
         struct sr_audit_anchor anchor = {.link.number = manifest->body->audit_until,
-                                         .time_ms = manifest->body->finished_ms + CLOCKS_APART_MS};
+                                         .time_ms = manifest->body->finished_ms + CLOCK_SKEW_MS};
         memcpy(anchor.link.hash, manifest->body->audit_hash.data, SR_AUDIT_HASH_BYTES);
         sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
         if (anchor.link.number > log->newest_anchor) {
@@ -268,8 +268,8 @@ void audit_log_close(struct audit_log *log)
 {
     for (size_t i = 0; i < log->count; i++) {
         struct sr_audit_copy *copy = log->copies[i]; /* the first member of either */
-        if (copy->next == next_of_node) {
-            sr_audit_proof_close(&copy->proof);
+        if (copy->next == read_node_block) {
+            sr_audit_checkpoint_close(&copy->checkpoint);
             sr_remote_close(&sr_container(copy, struct node_copy, copy)->remote);
         } else {
             sr_audit_export_close(sr_container(copy, struct sr_audit_export, copy));
@@ -279,8 +279,8 @@ void audit_log_close(struct audit_log *log)
     sr_audit_segments_close(&log->moved);
     sr_buf_close(&log->anchors);
     sr_buf_close(&log->signers);
-    sr_buf_close(&log->proof);
+    sr_buf_close(&log->checkpoint);
     json_decref(log->policy);
     json_decref(log->configured);
-    json_decref(log->unreached);
+    json_decref(log->unreachable);
 }

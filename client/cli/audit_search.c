@@ -16,7 +16,7 @@
 static const char *const field_names[SR_AUDIT_KEYS] = {
     "operation", "user", "certificate", "serial", "address", "outcome", "detail"};
 
-static bool says(const struct sr_audit_entry *entry, enum sr_audit_field field, const char *text)
+static bool field_equals(const struct sr_audit_entry *entry, enum sr_audit_field field, const char *text)
 {
     return sr_bytes_equal(entry->fields[field], sr_bytes_of(text));
 }
@@ -34,13 +34,13 @@ bool audit_query_matches(const struct audit_query *query, const struct sr_audit_
 {
     return entry->time_ms >= query->since_ms &&
            (query->until_ms == 0 || entry->time_ms <= query->until_ms) &&
-           (query->user == NULL || says(entry, SR_AUDIT_USER, query->user) ||
-            says(entry, SR_AUDIT_ACTOR, query->user)) &&
+           (query->user == NULL || field_equals(entry, SR_AUDIT_USER, query->user) ||
+            field_equals(entry, SR_AUDIT_ACTOR, query->user)) &&
            (query->operation == NULL ||
             is_operation(entry->fields[SR_AUDIT_OPERATION], query->operation)) &&
            !(query->only_denied &&
-             (says(entry, SR_AUDIT_OUTCOME, "ok") || says(entry, SR_AUDIT_OUTCOME, "admitted"))) &&
-           (query->key == NULL || sr_audit_keys_touch(entry->fields[SR_AUDIT_KEYS],
+             (field_equals(entry, SR_AUDIT_OUTCOME, "ok") || field_equals(entry, SR_AUDIT_OUTCOME, "admitted"))) &&
+           (query->key == NULL || sr_audit_keys_match(entry->fields[SR_AUDIT_KEYS],
                                                       sr_bytes_of(query->key), query->is_prefix));
 }
 
@@ -71,7 +71,7 @@ int audit_log_search(struct audit_log *log, const struct audit_query *query, sr_
 
 /* ---- Printing ---- */
 
-static struct strongroom_bytes shown(struct sr_bytes bytes)
+static struct strongroom_bytes to_client_bytes(struct sr_bytes bytes)
 {
     return (struct strongroom_bytes){bytes.size > 0 ? (const char *)bytes.data : "", bytes.size};
 }
@@ -85,7 +85,7 @@ static struct strongroom_bytes field_text(const struct sr_audit_entry *entry, un
     for (size_t i = 0; field == SR_AUDIT_SERIAL && i < bytes.size && i < SR_SERIAL_BYTES_MAX; i++) {
         (void)snprintf(hex + 2 * i, 3, "%02X", bytes.data[i]);
     }
-    return shown(field == SR_AUDIT_SERIAL ? sr_bytes_of(hex) : bytes);
+    return to_client_bytes(field == SR_AUDIT_SERIAL ? sr_bytes_of(hex) : bytes);
 }
 
 static const char *use_name(enum sr_audit_use use)
@@ -113,9 +113,9 @@ json_t *audit_entry_json(const struct sr_audit_entry *entry)
     }
     while (sr_audit_keys_next(&reader, &key)) {
         json_t *one =
-            text_to_json(json_pack("{ss}", "use", use_name(key.use)), "key", shown(key.begin));
+            text_to_json(json_pack("{ss}", "use", use_name(key.use)), "key", to_client_bytes(key.begin));
         json_array_append_new(
-            keys, key.end.size > 0 ? text_to_json(one, "range_end", shown(key.end)) : one);
+            keys, key.end.size > 0 ? text_to_json(one, "range_end", to_client_bytes(key.end)) : one);
     }
     json_object_set_new(object, "keys", keys);
     return object;
@@ -143,9 +143,9 @@ void audit_entry_print(void *arg, const struct sr_audit_entry *entry)
     }
     while (sr_audit_keys_next(&reader, &key)) {
         printf(" %s ", use_name(key.use));
-        text_print(shown(key.begin), false);
+        text_print(to_client_bytes(key.begin), false);
         fputs(key.end.size > 0 ? " .. " : "", stdout);
-        text_print(shown(key.end), false);
+        text_print(to_client_bytes(key.end), false);
     }
     putchar('\n');
 }

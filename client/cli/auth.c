@@ -4,12 +4,12 @@
  */
 #include "client/cli/auth.h"
 
-int auth_change(struct invocation *call, const char *method, const ProtobufCMessage *request,
+int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
                 const char *done)
 {
-    invocation_ask(call, method, REMOTE_CHANGE, request,
+    command_call(ctx, method, REMOTE_CHANGE, request,
                    &etcdserverpb__auth_enable_response__descriptor);
-    const char *name = call->word_count > 0 ? call->words[0] : "authentication";
+    const char *name = ctx->arg_count > 0 ? ctx->args[0] : "authentication";
     output_result(text_to_json(json_pack("{ss}", "done", done), "name", strongroom_text(name)),
                   "%s %s\n", name, done);
     return EXIT_DONE;
@@ -43,23 +43,23 @@ static void print_help(void)
           stdout);
 }
 
-static int enable_auth(struct invocation *call)
+static int enable_auth(struct command_context *ctx)
 {
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
-    return auth_change(call, AUTH_SERVICE "AuthEnable", &request.base, "is on");
+    return auth_change(ctx, AUTH_SERVICE "AuthEnable", &request.base, "is on");
 }
 
-static int disable_auth(struct invocation *call)
+static int disable_auth(struct command_context *ctx)
 {
     Etcdserverpb__AuthDisableRequest request = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
-    return auth_change(call, AUTH_SERVICE "AuthDisable", &request.base, "is off");
+    return auth_change(ctx, AUTH_SERVICE "AuthDisable", &request.base, "is off");
 }
 
-static int show_status(struct invocation *call)
+static int show_status(struct command_context *ctx)
 {
     Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
     const Etcdserverpb__AuthStatusResponse *response =
-        invocation_ask(call, AUTH_SERVICE "AuthStatus", REMOTE_READ, &request.base,
+        command_call(ctx, AUTH_SERVICE "AuthStatus", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_status_response__descriptor);
     output_result(json_pack("{sb}", "enabled", response->enabled), "authentication is %s\n",
                   response->enabled ? "on" : "off");
@@ -72,5 +72,5 @@ int command_auth(int argc, char **argv)
                                             {"disable", 0, 0, "", disable_auth},
                                             {"status", 0, 0, "", show_status},
                                             {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -12,7 +12,7 @@
 
 /* Make a change whose answer has only a header, and tell that it is @done. A failure ends the
  * process. Returns EXIT_DONE. */
-int auth_change(struct invocation *call, const char *method, const ProtobufCMessage *request,
+int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
                 const char *done);
 /* Print @count @names, a line each, or as the array @field. Returns EXIT_DONE. */
 int auth_print_names(const char *field, char *const *names, size_t count);

@@ -59,7 +59,7 @@ int issuer_open(const struct sr_certificate_request *request, struct issuer *iss
     issuer->certificate = PEM_read_bio_X509(bio, NULL, NULL, NULL);
     BIO_free(bio);
     struct stat status;
-    if (stat(request->ca_key, &status) == 0 && sr_secret_file_is_open(&status)) {
+    if (stat(request->ca_key, &status) == 0 && sr_secret_file_is_exposed(&status)) {
         return sr_err_set(err, SR_KEY, "%s: others than its owner may read it (chmod 600)",
                           request->ca_key);
     }

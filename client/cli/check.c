@@ -31,7 +31,7 @@ static void print_help(void)
 }
 
 /* If only root can read the master key, root has opened the data, and may have made files. */
-static int give_back(const struct sr_config *config, struct sr_err *err)
+static int restore_ownership(const struct sr_config *config, struct sr_err *err)
 {
     struct sr_destination destination;
     int status = sr_destination_resolve(config->data_dir, config->kek_file, "checking", &destination, err);
@@ -40,10 +40,10 @@ static int give_back(const struct sr_config *config, struct sr_err *err)
 
 static int check_node(const struct sr_config *config, struct sr_err *err)
 {
-    static struct sr_survivor node; /* large */
+    static struct sr_recovery_source node; /* large */
     uint64_t bytes = 0;
     sr_destination_become_owner(config->data_dir, config->kek_file);
-    int status = sr_survivor_open_in_place(config->data_dir, sr_config_master_key(config), &node, err);
+    int status = sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config), &node, err);
     if (status == SR_OK) {
         output_result(NULL, "log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",
                       node.log_state.first_index, node.log_state.last_index, node.last_term);
@@ -59,9 +59,9 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
             "records  %s read, all authentic\n", text_size(bytes, (char[TEXT_SIZE_CHARS]){0}));
     }
     bool was_opened = node.keyring != NULL;
-    sr_survivor_close(&node);
-    int given = was_opened ? give_back(config, status == SR_OK ? err : &(struct sr_err){0}) : SR_OK;
-    return status == SR_OK ? given : status;
+    sr_recovery_source_close(&node);
+    int chown_status = was_opened ? restore_ownership(config, status == SR_OK ? err : &(struct sr_err){0}) : SR_OK;
+    return status == SR_OK ? chown_status : status;
 }
 
 static int parse_options(int argc, char **argv, const char **ret_path)

@@ -58,7 +58,7 @@ int command_dev(int argc, char **argv);
 int command_init(int argc, char **argv);
 int command_key(int argc, char **argv);
 int command_keygen(int argc, char **argv);
-int command_pki(int argc, char **argv);
+int command_cert(int argc, char **argv);
 int command_member(int argc, char **argv);
 int command_status(int argc, char **argv);
 /* `strongroom member wait`: argv[0] is "wait". */

@@ -28,9 +28,9 @@ static void print_help(void)
 
 /* ---- Scripts ---- */
 
-static int print_bash(struct invocation *call)
+static int print_bash(struct command_context *ctx)
 {
-    (void)call;
+    (void)ctx;
     fputs("_strongroom() {\n"
           "    local word=$2 before\n"
           "    # Unlike COMP_WORDS, this does not split a word at a colon.\n"
@@ -49,9 +49,9 @@ static int print_bash(struct invocation *call)
     return EXIT_DONE;
 }
 
-static int print_zsh(struct invocation *call)
+static int print_zsh(struct command_context *ctx)
 {
-    (void)call;
+    (void)ctx;
     fputs(
         "#compdef strongroom\n"
         "_strongroom() {\n"
@@ -74,9 +74,9 @@ static int print_zsh(struct invocation *call)
     return EXIT_DONE;
 }
 
-static int print_fish(struct invocation *call)
+static int print_fish(struct command_context *ctx)
 {
-    (void)call;
+    (void)ctx;
     fputs("function __strongroom_complete\n"
           "    set -l words (commandline -opc)\n"
           "    set -l word (commandline -ct)\n"
@@ -98,7 +98,7 @@ static int print_fish(struct invocation *call)
 
 struct line {
     const struct help *help;
-    const char *begun;  /* the word to complete */
+    const char *prefix;  /* the word to complete */
     const char *action; /* the first argument before it; NULL: there is none */
     int position;       /* how many arguments are before it */
     json_t *offered;    /* as a set */
@@ -125,7 +125,7 @@ static bool find_value(const struct help *help, const char *option, char value[W
 {
     for (size_t i = 0; i < help->count; i++) {
         const char *text =
-            help->parts[i].kind == HELP_USAGE ? help->parts[i].text : help->parts[i].term;
+            help->sections[i].kind == HELP_USAGE ? help->sections[i].text : help->sections[i].term;
         while (next_word(&text, value)) {
             if (strcmp(value, option) != 0) {
                 continue;
@@ -153,32 +153,32 @@ static bool find_argument(const char *usage, int position, char word[WORD_BYTES]
     return false;
 }
 
-/* Whether @part is a usage, and not that of another action. */
-static bool is_our_usage(const struct line *line, const struct help_part *part)
+/* Whether @section is a usage, and not that of another action. */
+static bool is_our_usage(const struct line *line, const struct help_section *section)
 {
     char first[WORD_BYTES];
-    return part->kind == HELP_USAGE &&
-           (line->action == NULL || !find_argument(part->text, 0, first) ||
+    return section->kind == HELP_USAGE &&
+           (line->action == NULL || !find_argument(section->text, 0, first) ||
             !islower((unsigned char)*first) || options_has_word(first, line->action));
 }
 
 static void offer(struct line *line, const char *word)
 {
-    const char *meaning = "";
-    if (strncmp(word, line->begun, strlen(line->begun)) != 0 ||
+    const char *description = "";
+    if (strncmp(word, line->prefix, strlen(line->prefix)) != 0 ||
         json_object_get(line->offered, word) != NULL) {
         return;
     }
     json_object_set_new(line->offered, word, json_true());
-    for (size_t i = 0; i < line->help->count && *meaning == 0; i++) {
-        const struct help_part *part = &line->help->parts[i];
-        if (*word == '-' ? options_has_word(part->term, word) : strcmp(part->term, word) == 0) {
-            meaning = part->text;
+    for (size_t i = 0; i < line->help->count && *description == 0; i++) {
+        const struct help_section *section = &line->help->sections[i];
+        if (*word == '-' ? options_has_word(section->term, word) : strcmp(section->term, word) == 0) {
+            description = section->text;
         }
     }
-    const char *stop = strstr(meaning, ". ");
-    printf("%s\t%.*s\n", word, (int)(stop != NULL ? (size_t)(stop - meaning) : strlen(meaning)),
-           meaning);
+    const char *stop = strstr(description, ". ");
+    printf("%s\t%.*s\n", word, (int)(stop != NULL ? (size_t)(stop - description) : strlen(description)),
+           description);
 }
 
 /* Offer what may stand for @name: "FILE", "PROFILE", "text|json". */
@@ -203,7 +203,7 @@ static void offer_values(struct line *line, char *name)
 static bool is_in_a_usage(const struct help *help, const char *option)
 {
     for (size_t i = 0; i < help->count; i++) {
-        if (help->parts[i].kind == HELP_USAGE && options_has_word(help->parts[i].text, option)) {
+        if (help->sections[i].kind == HELP_USAGE && options_has_word(help->sections[i].text, option)) {
             return true;
         }
     }
@@ -215,9 +215,9 @@ static void offer_options(struct line *line)
 {
     char word[WORD_BYTES];
     for (size_t i = 0; i < line->help->count; i++) {
-        const struct help_part *part = &line->help->parts[i];
-        bool is_ours = is_our_usage(line, part);
-        for (const char *text = is_ours ? part->text : part->term; next_word(&text, word);) {
+        const struct help_section *section = &line->help->sections[i];
+        bool is_ours = is_our_usage(line, section);
+        for (const char *text = is_ours ? section->text : section->term; next_word(&text, word);) {
             if (strncmp(word, "--", 2) == 0 && word[2] != 0 &&
                 (is_ours || !is_in_a_usage(line->help, word))) {
                 offer(line, word);
@@ -243,13 +243,13 @@ static void offer_after(struct line *line, char **words, int count)
             return;
         }
     }
-    if (*line->begun == '-') {
+    if (*line->prefix == '-') {
         offer_options(line);
         return;
     }
     for (size_t i = 0; i < line->help->count; i++) {
-        const struct help_part *part = &line->help->parts[i];
-        if (is_our_usage(line, part) && find_argument(part->text, line->position, name)) {
+        const struct help_section *section = &line->help->sections[i];
+        if (is_our_usage(line, section) && find_argument(section->text, line->position, name)) {
             offer_values(line, name);
         }
     }
@@ -262,7 +262,7 @@ static int complete_words(char **words, int count)
     if (help == NULL) {
         return EXIT_FAILED;
     }
-    struct line line = {.help = help, .begun = words[count - 1], .offered = json_object()};
+    struct line line = {.help = help, .prefix = words[count - 1], .offered = json_object()};
     if (command != NULL) {
         offer_after(&line, words + 1, count - 2);
     } else if (count == 1 || (count == 2 && strcmp(words[0], "help") == 0)) {
@@ -284,5 +284,5 @@ int command_completion(int argc, char **argv)
     if (argc > 2 && strcmp(argv[1], "--words") == 0) {
         return complete_words(argv + 2, argc - 2);
     }
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

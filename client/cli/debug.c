@@ -24,12 +24,12 @@ struct report {
     const char *config_path;
     const char *path;
     char *log_path;
-    struct sr_config_tls ours;
+    struct sr_config_tls client_tls;
     int64_t pid;
     int64_t seconds;
     struct archive *archive;
-    bool is_broken;
-    struct sr_buf part; /* the one that is being collected */
+    bool has_failed;
+    struct sr_buf section; /* the one that is being collected */
     struct sr_err err;  /* of that part */
     struct sr_buf missing;
 };
@@ -55,18 +55,18 @@ static void print_help(void)
 }
 
 /* Move report->part, which was collected with @status, into the archive. */
-static void add_part(struct report *report, const char *name, int status)
+static void add_section(struct report *report, const char *name, int status)
 {
     char text[SR_ERR_TEXT_MAX + 64];
-    struct sr_buf *part = &report->part;
+    struct sr_buf *section = &report->section;
     if (status != SR_OK) {
         snprintf(text, sizeof(text), "%s: %s\n", name, report->err.text);
         sr_buf_append(&report->missing, text, strlen(text));
         output_result(
             json_pack("{ss ss ss}", "type", "missing", "part", name, "reason", report->err.text),
-            "%s  %s", part->size == 0 ? "missing" : "in part", text);
+            "%s  %s", section->size == 0 ? "missing" : "in part", text);
     }
-    if (part->size == 0) {
+    if (section->size == 0) {
         return;
     }
     struct archive_entry *entry = archive_entry_new();
@@ -74,12 +74,12 @@ static void add_part(struct report *report, const char *name, int status)
     archive_entry_set_pathname(entry, text);
     archive_entry_set_mode(entry, AE_IFREG | 0600);
     archive_entry_set_mtime(entry, time(NULL), 0);
-    archive_entry_set_size(entry, (la_int64_t)part->size);
-    report->is_broken |=
+    archive_entry_set_size(entry, (la_int64_t)section->size);
+    report->has_failed |=
         archive_write_header(report->archive, entry) != ARCHIVE_OK ||
-        archive_write_data(report->archive, part->data, part->size) != (la_ssize_t)part->size;
+        archive_write_data(report->archive, section->data, section->size) != (la_ssize_t)section->size;
     archive_entry_free(entry);
-    sr_buf_clear(part);
+    sr_buf_clear(section);
 }
 
 /* Add the files @names of @dir to the archive's @folder. The last name is NULL. */
@@ -91,7 +91,7 @@ static void add_files(struct report *report, const char *folder, const char *dir
         char name[48];
         snprintf(path, sizeof(path), "%s/%s", dir, *names);
         snprintf(name, sizeof(name), "%s/%s", folder, *names);
-        add_part(report, name, input_read(path, DEBUG_BYTES_MAX, &report->part, &report->err));
+        add_section(report, name, input_read(path, DEBUG_BYTES_MAX, &report->section, &report->err));
     }
 }
 
@@ -99,7 +99,7 @@ static void add_process(struct report *report, const char *data_dir)
 {
     pid_t pid = report->pid != 0 ? (pid_t)report->pid : debug_find_node(data_dir);
     if (pid <= 0) {
-        add_part(report, "stacks.txt",
+        add_section(report, "stacks.txt",
                  sr_err_set(&report->err, SR_NOT_FOUND,
                             "no process was found on %s; if the node runs, say --pid", data_dir));
         return;
@@ -107,33 +107,33 @@ static void add_process(struct report *report, const char *data_dir)
     char dir[32];
     snprintf(dir, sizeof(dir), "/proc/%d", pid);
     add_files(report, "process", dir, (const char *[]){"status", "limits", NULL});
-    add_part(report, "stacks.txt", debug_stacks(pid, &report->part, &report->err));
+    add_section(report, "stacks.txt", debug_stacks(pid, &report->section, &report->err));
 }
 
 static void add_all(struct report *report, const struct sr_config *config)
 {
     static const char version[] = "strongroom " STRONGROOM_VERSION "\n";
     static const char *const pages[][2] = {{"status.json", "/status"}, {"metrics.txt", "/metrics"}};
-    struct sr_buf *part = &report->part;
+    struct sr_buf *section = &report->section;
     unsigned seconds = (unsigned)report->seconds;
-    sr_buf_append(part, version, strlen(version));
-    add_part(report, "version.txt", SR_OK);
-    add_part(report, "config.yaml", sr_config_redact(report->config_path, part, &report->err));
+    sr_buf_append(section, version, strlen(version));
+    add_section(report, "version.txt", SR_OK);
+    add_section(report, "config.yaml", sr_config_redact(report->config_path, section, &report->err));
     for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
-        add_part(report, pages[i][0],
-                 debug_page(config, &report->ours, pages[i][1], seconds, part, &report->err));
+        add_section(report, pages[i][0],
+                 debug_page(config, &report->client_tls, pages[i][1], seconds, section, &report->err));
     }
     add_process(report, config->data_dir);
-    add_part(report, "log.txt", debug_log(report->log_path, seconds, part, &report->err));
+    add_section(report, "log.txt", debug_log(report->log_path, seconds, section, &report->err));
     add_files(report, "system", "/etc", (const char *[]){"os-release", NULL});
     add_files(report, "system", "/proc", (const char *[]){"version", "loadavg", "meminfo", NULL});
-    sr_buf_close(part);
-    *part = report->missing;
-    add_part(report, "missing.txt", SR_OK);
-    sr_buf_close(part);
+    sr_buf_close(section);
+    *section = report->missing;
+    add_section(report, "missing.txt", SR_OK);
+    sr_buf_close(section);
 }
 
-static la_ssize_t take_packed(struct archive *archive, void *out, const void *data, size_t size)
+static la_ssize_t on_archive_write(struct archive *archive, void *out, const void *data, size_t size)
 {
     (void)archive;
     sr_buf_append(out, data, size);
@@ -144,25 +144,25 @@ static int write_report(struct report *report, const struct sr_config *config)
 {
     struct sr_buf packed = {0};
     struct archive *archive = report->archive = archive_write_new();
-    report->is_broken = archive_write_set_format_ustar(archive) != ARCHIVE_OK ||
+    report->has_failed = archive_write_set_format_ustar(archive) != ARCHIVE_OK ||
                         archive_write_add_filter_gzip(archive) != ARCHIVE_OK ||
                         archive_write_set_bytes_in_last_block(archive, 1) != ARCHIVE_OK ||
-                        archive_write_open(archive, &packed, NULL, take_packed, NULL) != ARCHIVE_OK;
+                        archive_write_open(archive, &packed, NULL, on_archive_write, NULL) != ARCHIVE_OK;
     add_all(report, config);
-    int status = archive_write_free(archive) != ARCHIVE_OK || report->is_broken
+    int status = archive_write_free(archive) != ARCHIVE_OK || report->has_failed
                      ? sr_err_set(&report->err, SR_INTERNAL, "the archive could not be packed")
                      : sr_newfile_write(report->path, 0600, packed.data, packed.size, &report->err);
     sr_buf_close(&packed);
     return status;
 }
 
-static bool take_option(struct report *report, int option, char *value)
+static bool parse_option(struct report *report, int option, char *value)
 {
     report->config_path = option == 'c' ? value : report->config_path;
     report->path = option == 'f' ? value : report->path;
     report->log_path = option == 'l' ? value : report->log_path;
-    report->ours.certificate = option == 'C' ? value : report->ours.certificate;
-    report->ours.private_key = option == 'K' ? value : report->ours.private_key;
+    report->client_tls.certificate = option == 'C' ? value : report->client_tls.certificate;
+    report->client_tls.private_key = option == 'K' ? value : report->client_tls.private_key;
     return (option != 'p' || text_to_number(value, 1, INT_MAX, &report->pid)) &&
            (option != 't' || text_to_number(value, 1, 600, &report->seconds));
 }
@@ -185,7 +185,7 @@ int command_debug(int argc, char **argv)
         if (option == '?') {
             return EXIT_USAGE;
         }
-        if (!take_option(&report, option, optarg)) {
+        if (!parse_option(&report, option, optarg)) {
             return output_failure(COMMAND, EXIT_USAGE, NULL, "%s",
                                   option == 'p' ? "--pid: not the number of a process"
                                                 : "--timeout: not a number from 1 to 600");

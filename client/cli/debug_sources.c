@@ -55,7 +55,7 @@ static int print_log(void *path)
 }
 
 /* Empty the quoted values that follow @start. People type passwords in place of their names. */
-static void drop_values(char *line, const char *start)
+static void redact_values(char *line, const char *start)
 {
     for (char *at = strstr(line, start); at != NULL; at = strstr(at, start)) {
         at += strlen(start);
@@ -68,7 +68,7 @@ static void drop_values(char *line, const char *start)
 }
 
 /* Other programs write there too, and a credentials_command may print anything. */
-static bool is_ours(const char *line)
+static bool is_node_log_line(const char *line)
 {
     return (strstr(line, "level=") != NULL && strstr(line, " part=") != NULL) ||
            (strstr(line, "\"level\":") != NULL && strstr(line, "\"part\":") != NULL);
@@ -86,11 +86,11 @@ int debug_log(char *path, unsigned seconds, struct sr_buf *out, struct sr_err *e
     sr_buf_append_u8(&all, 0);
     for (char *rest = (char *)all.data; rest != NULL;) {
         char *line = strsep(&rest, "\n");
-        if (!is_ours(line)) {
+        if (!is_node_log_line(line)) {
             continue;
         }
         for (size_t i = 0; i < sizeof(personal) / sizeof(personal[0]); i++) {
-            drop_values(line, personal[i]);
+            redact_values(line, personal[i]);
         }
         sr_buf_append(out, line, strlen(line));
         sr_buf_append_u8(out, '\n');
@@ -106,14 +106,14 @@ int debug_log(char *path, unsigned seconds, struct sr_buf *out, struct sr_err *e
 
 /* ---- The admin port ---- */
 
-static size_t take_body(char *data, size_t size, size_t count, void *arg)
+static size_t on_body(char *data, size_t size, size_t count, void *arg)
 {
     struct sr_buf *out = arg;
     sr_buf_append(out, data, size * count);
     return out->size > DEBUG_BYTES_MAX ? 0 : size * count;
 }
 
-int debug_page(const struct sr_config *config, const struct sr_config_tls *ours, const char *path,
+int debug_page(const struct sr_config *config, const struct sr_config_tls *client_tls, const char *path,
                unsigned seconds, struct sr_buf *out, struct sr_err *err)
 {
     const struct sr_config_tls *tls = config->admin.tls;
@@ -127,15 +127,15 @@ int debug_page(const struct sr_config *config, const struct sr_config_tls *ours,
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)seconds);
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_body);
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, out);
     if (tls != NULL) { /* Trust only the port's own chain. It need not name admin.listen. */
         curl_easy_setopt(curl, CURLOPT_CAINFO, tls->certificate);
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
         curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
-        ours = ours->certificate != NULL ? ours : tls;
-        curl_easy_setopt(curl, CURLOPT_SSLCERT, ours->certificate);
-        curl_easy_setopt(curl, CURLOPT_SSLKEY, ours->private_key);
+        client_tls = client_tls->certificate != NULL ? client_tls : tls;
+        curl_easy_setopt(curl, CURLOPT_SSLCERT, client_tls->certificate);
+        curl_easy_setopt(curl, CURLOPT_SSLKEY, client_tls->private_key);
     }
     long http = 0;
     CURLcode code = curl_easy_perform(curl);

@@ -73,7 +73,7 @@ pid_t debug_find_node(const char *data_dir)
     return pid;
 }
 
-static int note_frame(Dwfl_Frame *frame, void *arg)
+static int record_frame(Dwfl_Frame *frame, void *arg)
 {
     struct stack *stack = arg;
     Dwarf_Addr address = 0;
@@ -118,7 +118,7 @@ static int print_stack(void *arg)
         waitid(P_PID, (id_t)stack->thread, &stop, WSTOPPED | WEXITED | WNOWAIT | __WALL) != 0) {
         return errno;
     }
-    (void)dwfl_getthread_frames(dwfl, stack->thread, note_frame, stack);
+    (void)dwfl_getthread_frames(dwfl, stack->thread, record_frame, stack);
     long pending = stop.si_status >> 8 == 0 ? stop.si_status : 0;
     (void)ptrace(PTRACE_DETACH, stack->thread, NULL, pending);
     for (size_t i = 0; i < stack->count; i++) {

@@ -19,15 +19,15 @@
 
 #define NAME         "strongroom dev"
 #define START_MS_MAX 60000
-#define GO_ON        (-1) /* in place of an exit code */
+#define CONTINUE        (-1) /* in place of an exit code */
 
 struct dev {
     struct dev_settings settings;
     struct dev_users users;
     char **command; /* NULL: none */
     sigset_t signals;
-    sigset_t blocked_before;
-    uint64_t began_ns;
+    sigset_t saved_mask;
+    uint64_t started_ns;
     struct dev_node node;
     bool is_plaintext;
     struct dev_proxy proxy;
@@ -65,7 +65,7 @@ static void print_help(void)
 static int set_option(struct dev *dev, int option)
 {
     int64_t port = 0;
-    const char *fault = NULL;
+    const char *error = NULL;
     switch (option) {
     case 'p':
         if (!text_to_number(optarg, 0, UINT16_MAX, &port)) {
@@ -82,9 +82,9 @@ static int set_option(struct dev *dev, int option)
         return EXIT_DONE;
     case 'u':
         dev->settings.authenticates = true;
-        fault = dev_users_add(&dev->users, optarg);
-        return fault == NULL ? EXIT_DONE
-                             : output_failure(NAME, EXIT_USAGE, NULL, "--user: %s", fault);
+        error = dev_users_add(&dev->users, optarg);
+        return error == NULL ? EXIT_DONE
+                             : output_failure(NAME, EXIT_USAGE, NULL, "--user: %s", error);
     case OPTION_AUDIT_READS:
     case OPTION_SUBJECTS:
         return record_policy_add(&dev->settings.policy, NAME, option, optarg);
@@ -112,9 +112,9 @@ static int parse_options(struct dev *dev, int argc, char **argv)
     if (optind < argc) {
         dev->command = argv + optind;
         dev->settings.port =
-            dev->settings.port == DEV_PORT_USUAL ? DEV_PORT_FREE : dev->settings.port;
+            dev->settings.port == DEV_PORT_DEFAULT ? DEV_PORT_FREE : dev->settings.port;
     }
-    return GO_ON;
+    return CONTINUE;
 }
 
 static void block_signals(struct dev *dev)
@@ -124,12 +124,12 @@ static void block_signals(struct dev *dev)
     sigaddset(&dev->signals, SIGTERM);
     sigaddset(&dev->signals, SIGCHLD);
     signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, no child could be waited for */
-    sigprocmask(SIG_BLOCK, &dev->signals, &dev->blocked_before);
+    sigprocmask(SIG_BLOCK, &dev->signals, &dev->saved_mask);
 }
 
 static uint64_t elapsed_ms(const struct dev *dev)
 {
-    return (sr_clock_monotonic_ns() - dev->began_ns) / 1000000;
+    return (sr_clock_monotonic_ns() - dev->started_ns) / 1000000;
 }
 
 static int report_node(const char *what)
@@ -138,13 +138,13 @@ static int report_node(const char *what)
                           what);
 }
 
-static int report_no_start(const struct sr_err *err)
+static int report_start_failure(const struct sr_err *err)
 {
-    const char *advice = err->status == SR_NOT_FOUND ? "build or install it"
+    const char *hint = err->status == SR_NOT_FOUND ? "build or install it"
                          : err->status == SR_NETWORK
                              ? "--port 0 takes a free port"
                              : "check that TMPDIR can be written, and has room";
-    return output_failure(NAME, EXIT_FAILED, advice, "%s", err->text);
+    return output_failure(NAME, EXIT_FAILED, hint, "%s", err->text);
 }
 
 static int wait_until_ready(struct dev *dev)
@@ -155,14 +155,14 @@ static int wait_until_ready(struct dev *dev)
         if (number > 0 && number != SIGCHLD) {
             return 128 + number; /* as a shell says it */
         }
-        if (dev_node_has_ended(&dev->node)) {
+        if (dev_node_has_exited(&dev->node)) {
             return report_node("has ended");
         }
         if (elapsed_ms(dev) > START_MS_MAX) {
             return report_node("is not ready after a minute");
         }
     } while (!dev_node_is_ready(&dev->node));
-    return GO_ON;
+    return CONTINUE;
 }
 
 /* ---- Without a command ---- */
@@ -224,7 +224,7 @@ static int serve(struct dev *dev, const struct variable *variables)
         return output_failure(NAME, EXIT_FAILED, "check where the output goes",
                               "the environment could not be printed");
     }
-    while (!dev_node_has_ended(&dev->node)) {
+    while (!dev_node_has_exited(&dev->node)) {
         int number = sigwaitinfo(&dev->signals, NULL);
         if (number > 0 && number != SIGCHLD) {
             return EXIT_DONE;
@@ -243,18 +243,18 @@ static int run_command(struct dev *dev, const struct variable *variables)
             return output_failure(NAME, EXIT_FAILED, "try again", "no memory");
         }
     }
-    struct job job;
-    job_start(&job, NAME, dev->command, &dev->blocked_before);
-    while (job.pid > 0) {
+    struct child child;
+    child_start(&child, NAME, dev->command, &dev->saved_mask);
+    while (child.pid > 0) {
         siginfo_t info;
         int number = sigwaitinfo(&dev->signals, &info);
         /* The terminal has sent its Ctrl-C to the command, too. */
         if (number > 0 && number != SIGCHLD && info.si_code != SI_KERNEL) {
-            kill(job.pid, number);
+            kill(child.pid, number);
         }
-        job_reap(&job);
+        child_reap(&child);
     }
-    return dev_node_has_ended(&dev->node) ? report_node("has ended") : job.exit_code;
+    return dev_node_has_exited(&dev->node) ? report_node("has ended") : child.exit_code;
 }
 
 static int use_node(struct dev *dev)
@@ -280,7 +280,7 @@ static int use_node(struct dev *dev)
         {NULL, NULL},
     };
     int code = wait_until_ready(dev);
-    if (code != GO_ON) {
+    if (code != CONTINUE) {
         return code;
     }
     struct sr_err err = {0};
@@ -301,14 +301,14 @@ static int start(struct dev *dev, struct sr_err *err)
 
 int command_dev(int argc, char **argv)
 {
-    struct dev dev = {.settings.port = DEV_PORT_USUAL, .began_ns = sr_clock_monotonic_ns()};
+    struct dev dev = {.settings.port = DEV_PORT_DEFAULT, .started_ns = sr_clock_monotonic_ns()};
     struct sr_err err = {0};
     int code = parse_options(&dev, argc, argv);
-    if (code != GO_ON) {
+    if (code != CONTINUE) {
         return code;
     }
     block_signals(&dev);
-    code = start(&dev, &err) == SR_OK ? use_node(&dev) : report_no_start(&err);
+    code = start(&dev, &err) == SR_OK ? use_node(&dev) : report_start_failure(&err);
     dev_proxy_close(&dev.proxy);
     dev_node_close(&dev.node);
     return code;

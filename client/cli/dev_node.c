@@ -28,7 +28,7 @@
 #include "proto/level.h"
 #include "proto/strongroom.pb-c.h"
 
-#define USUAL_PORT       2379
+#define DEFAULT_PORT       2379
 #define CERTIFICATE_DAYS 365
 
 static const char *path_of(const struct dev_node *node, const char *name, char path[DEV_PATH_BYTES])
@@ -92,8 +92,8 @@ static bool reserve_port(struct dev_node *node, int which, int port)
 
 static int reserve_ports(struct dev_node *node, int port, struct sr_err *err)
 {
-    if (port == DEV_PORT_USUAL) {
-        reserve_port(node, DEV_CLIENT, USUAL_PORT);
+    if (port == DEV_PORT_DEFAULT) {
+        reserve_port(node, DEV_CLIENT, DEFAULT_PORT);
     } else if (port != DEV_PORT_FREE && !reserve_port(node, DEV_CLIENT, port)) {
         return sr_err_errno(err, SR_NETWORK, errno, "port %d", port);
     }
@@ -116,7 +116,7 @@ static _Noreturn void sweep(const char *dir, int in_use)
     setsid(); /* it has to outlive a signal to our process group */
     while (read(in_use, &byte, 1) < 0 && errno == EINTR) {
     }
-    if (sr_copy_remove(dir, &err) != SR_OK) {
+    if (sr_tree_remove(dir, &err) != SR_OK) {
         fprintf(stderr, "strongroom dev: %s\n", err.text);
     }
     _exit(0);
@@ -294,7 +294,7 @@ int dev_node_open(struct dev_node *node, const struct dev_settings *settings, st
 }
 
 /* A node that has its cluster record leads, and has committed an entry. */
-static bool says_ready(struct strongroom_bytes packed)
+static bool reports_ready(struct strongroom_bytes packed)
 {
     Strongroom__V1__MemberStatusResponse *status = strongroom__v1__member_status_response__unpack(
         NULL, packed.size, (const uint8_t *)packed.data);
@@ -304,7 +304,7 @@ static bool says_ready(struct strongroom_bytes packed)
     return is_ready;
 }
 
-static bool says_auditing(struct strongroom_bytes packed)
+static bool reports_audit_enabled(struct strongroom_bytes packed)
 {
     Strongroom__V1__AuditStatusResponse *status = strongroom__v1__audit_status_response__unpack(
         NULL, packed.size, (const uint8_t *)packed.data);
@@ -323,7 +323,7 @@ static bool has_patterns(struct strongroom_bytes packed)
 }
 
 /* Call @method once without arguments, and pass its response to @check. */
-static bool confirms(struct strongroom *client, const char *method,
+static bool call_and_check(struct strongroom *client, const char *method,
                      bool (*check)(struct strongroom_bytes packed))
 {
     const struct strongroom_options once = {.timeout_ms = 1000, .flags = STRONGROOM_FAIL_FAST};
@@ -352,15 +352,15 @@ bool dev_node_is_ready(const struct dev_node *node)
     const struct record_policy *policy = &node->settings->policy;
     struct strongroom *client = dev_node_connect(node);
     bool is_ready =
-        client != NULL && confirms(client, "/strongroom.v1.Cluster/MemberStatus", says_ready) &&
-        (!policy->audit || confirms(client, "/strongroom.v1.Audit/Status", says_auditing)) &&
+        client != NULL && call_and_check(client, "/strongroom.v1.Cluster/MemberStatus", reports_ready) &&
+        (!policy->audit || call_and_check(client, "/strongroom.v1.Audit/Status", reports_audit_enabled)) &&
         (policy->subjects.count == 0 ||
-         confirms(client, "/strongroom.v1.Erasure/Status", has_patterns));
+         call_and_check(client, "/strongroom.v1.Erasure/Status", has_patterns));
     strongroom_close(client);
     return is_ready;
 }
 
-bool dev_node_has_ended(struct dev_node *node)
+bool dev_node_has_exited(struct dev_node *node)
 {
     if (node->pid > 0 && waitpid(node->pid, NULL, WNOHANG) != 0) {
         node->pid = 0;

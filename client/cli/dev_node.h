@@ -15,7 +15,7 @@
 
 #define DEV_PATH_BYTES (PATH_MAX + 80)
 #define DEV_PORT_FREE  0
-#define DEV_PORT_USUAL (-1) /* 2379, or a free one if that is taken */
+#define DEV_PORT_DEFAULT (-1) /* 2379, or a free one if that is taken */
 
 enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_PORT_COUNT };
 
@@ -51,7 +51,7 @@ struct strongroom *dev_node_connect(const struct dev_node *node);
 /* Whether it serves all calls by now. This waits for a second at most. */
 bool dev_node_is_ready(const struct dev_node *node);
 /* Whether it has ended by itself. */
-bool dev_node_has_ended(struct dev_node *node);
+bool dev_node_has_exited(struct dev_node *node);
 /* Kill it, and wait until it and its directory are gone. */
 void dev_node_close(struct dev_node *node);
 

@@ -16,10 +16,10 @@
 static int listen_on(struct proxy_listener *listener, int port, struct sr_err *err)
 {
     char address[32];
-    if (port == DEV_PORT_USUAL && proxy_listen("127.0.0.1:2379", listener, NULL) == SR_OK) {
+    if (port == DEV_PORT_DEFAULT && proxy_listen("127.0.0.1:2379", listener, NULL) == SR_OK) {
         return SR_OK;
     }
-    (void)snprintf(address, sizeof(address), "127.0.0.1:%d", port == DEV_PORT_USUAL ? 0 : port);
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%d", port == DEV_PORT_DEFAULT ? 0 : port);
     return proxy_listen(address, listener, err);
 }
 

@@ -21,12 +21,12 @@ const char *dev_users_add(struct dev_users *users, const char *text)
         return "not NAME=PREFIX, with a NAME of a-z, 0-9 and '-'";
     }
     /* The node's directory has files with these names. */
-    bool is_taken = options_has_word("root ca dev", user.name);
+    bool is_in_use = options_has_word("root ca dev", user.name);
     for (size_t i = 0; i < users->count; i++) {
-        is_taken |= strcmp(users->items[i].name, user.name) == 0;
+        is_in_use |= strcmp(users->items[i].name, user.name) == 0;
     }
-    if (is_taken || users->count == DEV_USERS_MAX) {
-        return is_taken ? "this name is taken" : "more than 16 users";
+    if (is_in_use || users->count == DEV_USERS_MAX) {
+        return is_in_use ? "this name is taken" : "more than 16 users";
     }
     user.prefix = text + size + 1;
     users->items[users->count++] = user;

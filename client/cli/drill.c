@@ -71,7 +71,7 @@ static void print_help(void)
 
 /* ---- Options ---- */
 
-static int take_option(struct restore_test *restore_test, int option, const char *value)
+static int parse_option(struct restore_test *restore_test, int option, const char *value)
 {
     switch (option) {
     case OPTION_RECOVERY_KEY:
@@ -104,7 +104,7 @@ static int parse_options(int argc, char **argv, struct restore_test *restore_tes
         {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || take_option(restore_test, option, optarg) != EXIT_DONE) {
+        if (option == '?' || parse_option(restore_test, option, optarg) != EXIT_DONE) {
             return EXIT_USAGE;
         }
     }

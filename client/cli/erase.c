@@ -73,7 +73,7 @@ static void print_help(void)
         stdout);
 }
 
-static int take_option(struct erase *erase, int option)
+static int parse_option(struct erase *erase, int option)
 {
     switch (option) {
     case OPTION_REASON:
@@ -112,7 +112,7 @@ static int parse_options(int argc, char **argv, struct erase *erase)
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     for (int option; (option = options_next(argc, argv, options, print_help)) != -1;) {
-        if (take_option(erase, option) != EXIT_DONE) {
+        if (parse_option(erase, option) != EXIT_DONE) {
             return EXIT_USAGE;
         }
     }
@@ -146,27 +146,27 @@ static bool fetch_status(struct erase *erase)
 /* ---- Erasing ---- */
 
 /* Say what this erasure cannot reach. False: no pattern names the subject. */
-static bool warn_of_limits(const Strongroom__ErasureState *record, const char *subject)
+static bool warn_of_limits(const Strongroom__ErasureState *state, const char *subject)
 {
     size_t at = 0;
-    while (at < record->n_patterns &&
-           sr_subject_size(record->patterns[at]->text, sr_bytes_of(subject)) != strlen(subject)) {
+    while (at < state->n_patterns &&
+           sr_subject_size(state->patterns[at]->text, sr_bytes_of(subject)) != strlen(subject)) {
         at++;
     }
-    if (at == record->n_patterns) {
+    if (at == state->n_patterns) {
         return false;
     }
-    if (record->patterns[at]->is_late) {
+    if (state->patterns[at]->is_late) {
         output_warning(
             "values that were written up to revision %" PRId64
             " are older than the pattern. If the subject has any, destroying its key "
             "compacts the history of ALL records, and backups keep them until they expire",
-            record->patterns[at]->revision);
+            state->patterns[at]->revision);
     }
-    for (size_t i = 0; i < record->n_previous_clusters; i++) {
+    for (size_t i = 0; i < state->n_previous_clusters; i++) {
         output_warning("this cluster was made from cluster %016" PRIx64
                        ", whose disks and targets have the key, too, unless they were cleared",
-                       record->previous_clusters[i]);
+                       state->previous_clusters[i]);
     }
     return true;
 }

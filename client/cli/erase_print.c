@@ -128,32 +128,32 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
 
 void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status)
 {
-    const Strongroom__ErasureState *record = status->state;
+    const Strongroom__ErasureState *state = status->state;
     json_t *patterns = json_array();
     json_t *hidden = json_array();
     json_t *pending = json_array();
-    for (size_t i = 0; i < record->n_patterns; i++) {
-        const Strongroom__SubjectPattern *pattern = record->patterns[i];
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        const Strongroom__SubjectPattern *pattern = state->patterns[i];
         json_array_append_new(patterns, json_pack("{ss sI}", "pattern", pattern->text,
                                                   "after_revision", (json_int_t)pattern->revision));
         output_result(NULL, "pattern %s: values after revision %" PRId64 " are sealed\n",
                       pattern->text, pattern->revision);
     }
     output_result(NULL, "%s%" PRIu64 " subjects, %" PRIu64 " erasures, %" PRIu64 " complete\n",
-                  record->n_patterns == 0 ? "no node has erasure.subjects: " : "", status->subjects,
-                  record->erasures, record->completed);
-    for (size_t i = 0; i < record->n_hidden; i++) {
-        json_array_append_new(hidden, erase_print_hidden(record->hidden[i], false));
+                  state->n_patterns == 0 ? "no node has erasure.subjects: " : "", status->subjects,
+                  state->erasures, state->completed);
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        json_array_append_new(hidden, erase_print_hidden(state->hidden[i], false));
     }
-    for (size_t i = 0; i < record->n_pending; i++) {
-        json_array_append_new(pending, erase_print_entry("pending", record->pending[i]));
+    for (size_t i = 0; i < state->n_pending; i++) {
+        json_array_append_new(pending, erase_print_entry("pending", state->pending[i]));
     }
-    json_t *holders = erase_print_holders(status, record->erasures);
+    json_t *holders = erase_print_holders(status, state->erasures);
     json_t *readable = erase_print_readable(status);
     output_result(json_pack("{so sI sI sI sI so so so so sI}", "patterns", patterns,
                             "grace_period_ms", (json_int_t)status->grace_period_ms, "subjects",
-                            (json_int_t)status->subjects, "erasures", (json_int_t)record->erasures,
-                            "completed", (json_int_t)record->completed, "hidden", hidden, "pending",
+                            (json_int_t)status->subjects, "erasures", (json_int_t)state->erasures,
+                            "completed", (json_int_t)state->completed, "hidden", hidden, "pending",
                             pending, "holders", holders, "readable_backups", readable,
                             "readable_until_ms", (json_int_t)erase_last_expiry_ms(status)),
                   "");

@@ -13,44 +13,44 @@
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the list, ids and names */
 
-static void *run_visit(void *arg);
+static void *run_node_call(void *arg);
 
 /* The visit of @url, which begins now unless it has. NULL: there are too many. */
-static struct visit *visit_at(struct everyone *everyone, char *url)
+static struct node_call *find_or_start_call(struct broadcast *broadcast, char *url)
 {
-    for (size_t i = 0; i < everyone->count; i++) {
-        if (strcmp(everyone->visits[i]->url, url) == 0) {
-            return everyone->visits[i];
+    for (size_t i = 0; i < broadcast->count; i++) {
+        if (strcmp(broadcast->calls[i]->url, url) == 0) {
+            return broadcast->calls[i];
         }
     }
-    if (everyone->count == EVERYONE_MAX) {
-        everyone->is_cut_short = true;
+    if (broadcast->count == BROADCAST_MAX) {
+        broadcast->is_truncated = true;
         return NULL;
     }
-    struct visit *visit = everyone->visits[everyone->count++] = sr_zalloc(sizeof(*visit));
-    visit->everyone = everyone;
-    visit->number = everyone->count - 1;
-    visit->name = visit->url = url;
-    sr_remote_open_like(&visit->remote, everyone->remote);
-    sr_remote_redirect(&visit->remote, &url, 1);
-    sr_check(pthread_create(&visit->thread, NULL, run_visit, visit) == 0);
-    return visit;
+    struct node_call *node_call = broadcast->calls[broadcast->count++] = sr_zalloc(sizeof(*node_call));
+    node_call->broadcast = broadcast;
+    node_call->number = broadcast->count - 1;
+    node_call->name = node_call->url = url;
+    sr_remote_open_like(&node_call->remote, broadcast->remote);
+    sr_remote_redirect(&node_call->remote, &url, 1);
+    sr_check(pthread_create(&node_call->thread, NULL, run_node_call, node_call) == 0);
+    return node_call;
 }
 
-static void name_visit(struct visit *visit, const Strongroom__V1__NodeAddress *member)
+static void set_member(struct node_call *node_call, const Strongroom__V1__NodeAddress *member)
 {
-    visit->is_disputed |= visit->id != 0 && visit->id != member->id;
-    visit->id = visit->is_disputed ? 0 : member->id;
-    visit->name = visit->is_disputed ? visit->url : member->name;
+    node_call->is_ambiguous |= node_call->id != 0 && node_call->id != member->id;
+    node_call->id = node_call->is_ambiguous ? 0 : member->id;
+    node_call->name = node_call->is_ambiguous ? node_call->url : member->name;
 }
 
-static void visit_member(const struct visit *witness, const Strongroom__V1__NodeAddress *member)
+static void call_member(const struct node_call *reporter, const Strongroom__V1__NodeAddress *member)
 {
     for (size_t i = 0; i < member->n_client_urls && i < SR_CLIENT_URLS_MAX; i++) {
-        struct visit *visit = visit_at(witness->everyone, member->client_urls[i]);
-        if (visit != NULL) {
-            name_visit(visit, member);
-            visit->witnesses[witness->number] = true;
+        struct node_call *node_call = find_or_start_call(reporter->broadcast, member->client_urls[i]);
+        if (node_call != NULL) {
+            set_member(node_call, member);
+            node_call->reported_by[reporter->number] = true;
         }
     }
 }
@@ -60,9 +60,9 @@ static const void *field_at(const ProtobufCMessage *message, unsigned offset)
     return (const char *)message + offset;
 }
 
-static void learn_members(struct visit *visit)
+static void discover_members(struct node_call *node_call)
 {
-    const ProtobufCMessage *response = visit->response;
+    const ProtobufCMessage *response = node_call->response;
     const ProtobufCFieldDescriptor *fields = response->descriptor->fields;
     sr_check(fields[1].descriptor == &strongroom__v1__node_address__descriptor);
     Etcdserverpb__ResponseHeader *const *header = field_at(response, fields[0].offset);
@@ -72,24 +72,24 @@ static void learn_members(struct visit *visit)
     for (size_t i = 0; i < *count && i < SR_MEMBERS_MAX; i++) {
         const Strongroom__V1__NodeAddress *member = (*members)[i];
         if (*header != NULL && member->id == (*header)->member_id) {
-            name_visit(visit, member);
-        } else if (!visit->everyone->only_endpoints) {
-            visit_member(visit, member);
+            set_member(node_call, member);
+        } else if (!node_call->broadcast->only_endpoints) {
+            call_member(node_call, member);
         }
     }
     pthread_mutex_unlock(&mutex);
 }
 
-static void *run_visit(void *arg)
+static void *run_node_call(void *arg)
 {
-    struct visit *visit = arg;
-    const struct everyone *everyone = visit->everyone;
-    visit->response = sr_remote_call(&visit->remote, everyone->method, REMOTE_IDEMPOTENT,
-                                   everyone->request, everyone->response, NULL, &visit->err);
-    if (visit->response != NULL) {
-        learn_members(visit);
-        if (everyone->then != NULL) {
-            everyone->then(visit);
+    struct node_call *node_call = arg;
+    const struct broadcast *broadcast = node_call->broadcast;
+    node_call->response = sr_remote_call(&node_call->remote, broadcast->method, REMOTE_IDEMPOTENT,
+                                   broadcast->request, broadcast->response, NULL, &node_call->err);
+    if (node_call->response != NULL) {
+        discover_members(node_call);
+        if (broadcast->on_response != NULL) {
+            broadcast->on_response(node_call);
         }
     }
     return NULL;
@@ -97,22 +97,22 @@ static void *run_visit(void *arg)
 
 /* Of the visits of one member, the one with the most to tell counts: a second reload changes
  * nothing. */
-static size_t weight_of(const struct visit *visit)
+static size_t response_score(const struct node_call *node_call)
 {
-    return visit->response == NULL ? 0 : 1 + protobuf_c_message_get_packed_size(visit->response);
+    return node_call->response == NULL ? 0 : 1 + protobuf_c_message_get_packed_size(node_call->response);
 }
 
-static int compare_visits(const void *first, const void *second)
+static int compare_calls(const void *first, const void *second)
 {
-    const struct visit *a = *(struct visit *const *)first;
-    const struct visit *b = *(struct visit *const *)second;
+    const struct node_call *a = *(struct node_call *const *)first;
+    const struct node_call *b = *(struct node_call *const *)second;
     int order = strcmp(a->name, b->name);
-    return order != 0 ? order : (weight_of(a) < weight_of(b)) - (weight_of(a) > weight_of(b));
+    return order != 0 ? order : (response_score(a) < response_score(b)) - (response_score(a) > response_score(b));
 }
 
 /* A member may have addresses that we cannot reach. But one that lies must not answer for another:
  * so whoever has named the address that failed must have named the good one, too. */
-static bool speaks_for(const struct visit *best, const struct visit *other)
+static bool supersedes(const struct node_call *best, const struct node_call *other)
 {
     if (other->id == 0 || other->id != best->id) {
         return false;
@@ -120,49 +120,49 @@ static bool speaks_for(const struct visit *best, const struct visit *other)
     if (best->response == NULL || other->response != NULL) {
         return true;
     }
-    bool agreed = other->number >= other->everyone->remote->endpoint_count;
-    for (size_t i = 0; agreed && i < EVERYONE_MAX; i++) {
-        agreed = !other->witnesses[i] || best->witnesses[i];
+    bool agreed = other->number >= other->broadcast->remote->endpoint_count;
+    for (size_t i = 0; agreed && i < BROADCAST_MAX; i++) {
+        agreed = !other->reported_by[i] || best->reported_by[i];
     }
     return agreed;
 }
 
-int everyone_call(struct everyone *everyone)
+int broadcast_call(struct broadcast *broadcast)
 {
     pthread_mutex_lock(&mutex);
-    for (size_t i = 0; i < everyone->remote->endpoint_count; i++) {
-        (void)visit_at(everyone, everyone->remote->endpoints[i]);
+    for (size_t i = 0; i < broadcast->remote->endpoint_count; i++) {
+        (void)find_or_start_call(broadcast, broadcast->remote->endpoints[i]);
     }
-    for (size_t i = 0; i < everyone->count; i++) {
+    for (size_t i = 0; i < broadcast->count; i++) {
         pthread_mutex_unlock(&mutex);
-        pthread_join(everyone->visits[i]->thread, NULL);
+        pthread_join(broadcast->calls[i]->thread, NULL);
         pthread_mutex_lock(&mutex);
     }
     pthread_mutex_unlock(&mutex);
-    qsort(everyone->visits, everyone->count, sizeof(struct visit *), compare_visits);
-    const struct visit *best = everyone->visits[0];
-    for (size_t i = 1; i < everyone->count; i++) {
-        struct visit *visit = everyone->visits[i];
-        visit->is_repeat = speaks_for(best, visit);
-        best = visit->is_repeat ? best : visit;
+    qsort(broadcast->calls, broadcast->count, sizeof(struct node_call *), compare_calls);
+    const struct node_call *best = broadcast->calls[0];
+    for (size_t i = 1; i < broadcast->count; i++) {
+        struct node_call *node_call = broadcast->calls[i];
+        node_call->is_duplicate = supersedes(best, node_call);
+        best = node_call->is_duplicate ? best : node_call;
     }
-    return !everyone->is_cut_short
+    return !broadcast->is_truncated
                ? EXIT_DONE
-               : output_failure(everyone->remote->command, EXIT_FAILED,
+               : output_failure(broadcast->remote->command, EXIT_FAILED,
                                 "give all nodes as --endpoints, with --only",
                                 "the answers name too many addresses: some were NOT CALLED");
 }
 
-void everyone_close(struct everyone *everyone)
+void broadcast_close(struct broadcast *broadcast)
 {
-    for (size_t i = 0; i < everyone->count; i++) {
-        sr_remote_close(&everyone->visits[i]->remote);
-        sr_free(everyone->visits[i]);
+    for (size_t i = 0; i < broadcast->count; i++) {
+        sr_remote_close(&broadcast->calls[i]->remote);
+        sr_free(broadcast->calls[i]);
     }
-    sr_remote_close(everyone->remote);
+    sr_remote_close(broadcast->remote);
 }
 
-int everyone_open(int argc, char **argv, void (*print_help)(void), struct everyone *everyone,
+int broadcast_open(int argc, char **argv, void (*print_help)(void), struct broadcast *broadcast,
                   char **ret_reason)
 {
     static const struct option options[] = {{"reason", required_argument, NULL, 'r'},
@@ -170,13 +170,13 @@ int everyone_open(int argc, char **argv, void (*print_help)(void), struct everyo
                                             {"help", no_argument, NULL, 'h'},
                                             REMOTE_OPTIONS,
                                             {0}};
-    struct sr_remote *remote = everyone->remote;
+    struct sr_remote *remote = broadcast->remote;
     int option = 0;
     while ((option = options_next(argc, argv, options + (ret_reason == NULL), print_help)) != -1) {
         if (option == 'r' && ret_reason != NULL) {
             *ret_reason = optarg;
         } else if (option == 'y') {
-            everyone->only_endpoints = true;
+            broadcast->only_endpoints = true;
         } else if (sr_remote_option(remote, option, optarg) != EXIT_DONE) {
             return EXIT_USAGE;
         }

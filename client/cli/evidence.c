@@ -60,10 +60,10 @@ static int read_options(struct report *report, int argc, char **argv)
                                             REMOTE_OPTIONS,
                                             {0}};
     struct audit_query *query = &report->query;
-    const char *fault = NULL;
+    const char *error = NULL;
     int option = 0;
     output_offer_html();
-    while (fault == NULL && (option = options_next(argc, argv, options, print_help)) != -1) {
+    while (error == NULL && (option = options_next(argc, argv, options, print_help)) != -1) {
         if (option == '?' || sr_remote_option(&report->remote, option, optarg) > EXIT_DONE) {
             return EXIT_USAGE;
         }
@@ -71,19 +71,19 @@ static int read_options(struct report *report, int argc, char **argv)
             output_choose("html");
         } else if (option == 'K') {
             report->key_service = optarg;
-            fault = optarg[0] == 0 ? "--key-service takes a name" : NULL;
+            error = optarg[0] == 0 ? "--key-service takes a name" : NULL;
         } else if (option == 's' && !sr_rfc3339_parse_bound(optarg, false, &query->since_ms)) {
-            fault = "--since takes a time like 2026-01-31T12:00:00Z, or a date";
+            error = "--since takes a time like 2026-01-31T12:00:00Z, or a date";
         } else if (option == 'r' || option == 'p') {
-            fault = query->key != NULL ? "there can be one --record or --prefix" : NULL;
+            error = query->key != NULL ? "there can be one --record or --prefix" : NULL;
             query->key = optarg;
             query->is_prefix = option == 'p';
         }
     }
-    if (fault == NULL && optind < argc) {
-        fault = "it takes options only";
+    if (error == NULL && optind < argc) {
+        error = "it takes options only";
     }
-    return fault == NULL ? EXIT_DONE : output_failure(COMMAND, EXIT_USAGE, NULL, "%s", fault);
+    return error == NULL ? EXIT_DONE : output_failure(COMMAND, EXIT_USAGE, NULL, "%s", error);
 }
 
 /* Returns the exit code. */

@@ -108,7 +108,7 @@ const void *report_call_member(struct report *report, size_t index, const char *
     struct sr_remote *node = &report->nodes[index];
     struct sr_err err = {0};
     const void *response =
-        node->endpoint_count == 0 || node->advice != NULL
+        node->endpoint_count == 0 || node->hint != NULL
             ? NULL
             : sr_remote_call(node, method, REMOTE_READ, &empty.base, answer, NULL, &err);
     if (response == NULL) {

@@ -68,7 +68,7 @@ void report_check_audit_coverage(struct report *report)
     if (policy != NULL && !json_is_true(json_object_get(policy, "enabled"))) {
         report_add_finding(report, REPORT_ATTENTION, "The audit is off: nothing is recorded.");
     }
-    if (err->status == SR_OK && sr_audit_proof_lacks_moved(&report->log.copies[0]->proof) &&
+    if (err->status == SR_OK && sr_audit_proof_lacks_moved(&report->log.copies[0]->checkpoint) &&
         report->query.since_ms <= report->first_entry_ms) {
         report_add_finding(report, REPORT_UNKNOWN,
                      "Entries before %s were moved to the backup targets and are not included. Use "
@@ -146,19 +146,19 @@ void report_audit_log(struct report *report)
                  "The chain is whole since %s in each copy below, and they agree. To compare it "
                  "with the backups too, add --manifests to the command.",
                  sr_rfc3339_text(report->first_entry_ms, time));
-    for (size_t i = 0; i < json_array_size(log->unreached); i++) {
+    for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
         report_add_finding(report, REPORT_UNKNOWN, "Not verified: %s",
-                     json_string_value(json_array_get(log->unreached, i)));
+                     json_string_value(json_array_get(log->unreachable, i)));
     }
     json_t *rows = report_add_table(report, "Copies", "strongroom audit verify");
     for (size_t i = 0; i < log->count; i++) {
-        const struct sr_audit_proof *proof = &log->copies[i]->proof;
+        const struct sr_audit_checkpoint *checkpoint = &log->copies[i]->checkpoint;
         char head[SR_AUDIT_LINK_CHARS];
         char signer[SR_FINGERPRINT_CHARS + 1];
-        sr_fingerprint(proof->signer, signer);
+        sr_fingerprint(checkpoint->signer, signer);
         report_add_row(rows, "{so sI ss ss}", "source", report_json_text(log->copies[i]->name), "first",
-                     (json_int_t)proof->mark.base.number + 1, "head",
-                     sr_audit_link_text(&proof->head, head), "signed_by", signer);
+                     (json_int_t)checkpoint->prune_record.base.number + 1, "head",
+                     sr_audit_link_text(&checkpoint->head, head), "signed_by", signer);
     }
     report_add_row(report_add_table(report, "Policy", "strongroom audit status"), "{sO sI}",
                  "reads_recorded_below", json_object_get(log->policy, "reads"), "kept_for_days",

@@ -91,15 +91,15 @@ void report_key_rotation(struct report *report)
     report_add_audit_entries(report, REPORT_TOPIC_BACKUP_SECRET);
 }
 
-static void list_hidden(struct report *report, const Strongroom__ErasureState *record)
+static void list_hidden(struct report *report, const Strongroom__ErasureState *state)
 {
-    if (record->n_hidden == 0) {
+    if (state->n_hidden == 0) {
         return;
     }
     json_t *rows =
         report_add_table(report, "Erasures in their grace period", "strongroom erase --status");
-    for (size_t i = 0; i < record->n_hidden; i++) {
-        const Strongroom__HiddenSubject *hidden = record->hidden[i];
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        const Strongroom__HiddenSubject *hidden = state->hidden[i];
         report_add_row(rows, "{so so so so}", "subject",
                      report_json_bytes(hidden->subject.data, hidden->subject.len), "requester",
                      report_json_text(hidden->requester), "requested", report_json_time(hidden->time_ms),
@@ -108,7 +108,7 @@ static void list_hidden(struct report *report, const Strongroom__ErasureState *r
     report_add_finding(report, REPORT_ATTENTION,
                  "Erasures in their grace period: %zu. These subjects are hidden, but their keys "
                  "still exist.",
-                 record->n_hidden);
+                 state->n_hidden);
 }
 
 static void list_readable(struct report *report,
@@ -149,22 +149,22 @@ void report_erasure(struct report *report)
     if (status == NULL) {
         return;
     }
-    const Strongroom__ErasureState *record = status->state;
-    if (record == NULL || record->n_patterns == 0) {
+    const Strongroom__ErasureState *state = status->state;
+    if (state == NULL || state->n_patterns == 0) {
         report_add_finding(report, REPORT_ATTENTION,
                      "No subjects are named. A deleted record stays in backups until they expire.");
         return;
     }
     report_add_row(report_add_table(report, "Subjects", "strongroom erase --status"), "{sI sI sI}",
                  "with_a_key", (json_int_t)status->subjects, "erasures",
-                 (json_int_t)record->erasures, "complete", (json_int_t)record->completed);
-    if (record->completed < record->erasures) {
+                 (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
+    if (state->completed < state->erasures) {
         report_add_finding(report, REPORT_ATTENTION,
                      "Erasures that are not complete: %" PRIu64
                      ". The command says who may still have their keys.",
-                     record->erasures - record->completed);
+                     state->erasures - state->completed);
     }
-    list_hidden(report, record);
+    list_hidden(report, state);
     list_readable(report, status);
     report_check_audit_coverage(report);
     report_add_audit_entries(report, REPORT_TOPIC_ERASURES);

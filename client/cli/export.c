@@ -13,7 +13,7 @@
 #include "client/cli/progress.h"
 #include "client/cli/records.h"
 
-#define FILE_ADVICE "name a new file, on a disk that has room"
+#define FILE_HINT "name a new file, on a disk that has room"
 
 static void print_help(void)
 {
@@ -31,72 +31,72 @@ static void print_help(void)
 }
 
 /* Write all of the stream to @out. */
-static int write_records(struct invocation *call, FILE *out, struct progress *progress)
+static int write_records(struct command_context *ctx, FILE *out, struct progress *progress)
 {
-    bool is_shown = out == stdout && output_is_terminal();
+    bool is_terminal = out == stdout && output_is_terminal();
     while (!ferror(out) &&
-           strongroom_next(call->stream, NULL, invocation_result(call)) == STRONGROOM_OK) {
-        for (size_t i = 0; i < call->result->record_count; i++) {
-            output_object_to(out, records_json(&call->result->records[i], true));
+           strongroom_next(ctx->stream, NULL, command_result(ctx)) == STRONGROOM_OK) {
+        for (size_t i = 0; i < ctx->result->record_count; i++) {
+            output_object_to(out, records_json(&ctx->result->records[i], true));
         }
-        if (!is_shown) {
-            progress_add(progress, (int64_t)call->result->record_count);
+        if (!is_terminal) {
+            progress_add(progress, (int64_t)ctx->result->record_count);
         }
     }
     int failure = fflush(out) != 0 || ferror(out) ? errno : 0;
     progress_clear();
     if (ferror(out)) {
         errno = failure;
-        return output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "write: %m");
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "write: %m");
     }
-    return call->result->code == STRONGROOM_END ? EXIT_DONE : invocation_fail(call);
+    return ctx->result->code == STRONGROOM_END ? EXIT_DONE : command_fail(ctx);
 }
 
 /* Some file systems can do only one of these. Neither replaces a file. */
-static bool give_name(const char *from, const char *to)
+static bool rename_no_replace(const char *from, const char *to)
 {
     return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 || link(from, to) == 0;
 }
 
-static int write_file(struct invocation *call, struct progress *progress)
+static int write_file(struct command_context *ctx, struct progress *progress)
 {
     char partial[PATH_MAX + sizeof(".partial")];
     struct sr_err err = {0};
-    snprintf(partial, sizeof(partial), "%s.partial", call->file);
-    if (access(call->file, F_OK) == 0) {
-        return output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s exists already",
-                              call->file);
+    snprintf(partial, sizeof(partial), "%s.partial", ctx->file);
+    if (access(ctx->file, F_OK) == 0) {
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s exists already",
+                              ctx->file);
     }
     FILE *out = fopen(partial, "wxe");
     if (out == NULL) {
-        return output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s: %m", partial);
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s: %m", partial);
     }
-    int code = write_records(call, out, progress);
-    if (code == EXIT_DONE && (fsync(fileno(out)) != 0 || !give_name(partial, call->file))) {
-        code = output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s: %m", call->file);
+    int code = write_records(ctx, out, progress);
+    if (code == EXIT_DONE && (fsync(fileno(out)) != 0 || !rename_no_replace(partial, ctx->file))) {
+        code = output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s: %m", ctx->file);
     }
     (void)fclose(out);
     unlink(partial);
-    if (code == EXIT_DONE && sr_file_sync_parent(call->file, &err) != SR_OK) {
-        code = output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s", err.text);
+    if (code == EXIT_DONE && sr_file_sync_parent(ctx->file, &err) != SR_OK) {
+        code = output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s", err.text);
     }
     return code;
 }
 
-static int export_records(struct invocation *call)
+static int export_records(struct command_context *ctx)
 {
-    struct strongroom *client = invocation_client(call);
-    call->options.flags |= STRONGROOM_PREFIX;
-    if (strongroom_range(client, invocation_word(call, 0), &call->stream, &call->options,
-                         invocation_result(call)) != STRONGROOM_OK) {
-        return invocation_fail(call);
+    struct strongroom *client = command_client(ctx);
+    ctx->options.flags |= STRONGROOM_PREFIX;
+    if (strongroom_range(client, command_arg(ctx, 0), &ctx->stream, &ctx->options,
+                         command_result(ctx)) != STRONGROOM_OK) {
+        return command_fail(ctx);
     }
-    json_int_t revision = call->result->revision;
-    json_int_t count = call->result->count;
+    json_int_t revision = ctx->result->revision;
+    json_int_t count = ctx->result->count;
     struct progress progress = {.verb = "exported", .total = count};
     int code =
-        call->file != NULL ? write_file(call, &progress) : write_records(call, stdout, &progress);
-    if (code == EXIT_DONE && call->file != NULL) {
+        ctx->file != NULL ? write_file(ctx, &progress) : write_records(ctx, stdout, &progress);
+    if (code == EXIT_DONE && ctx->file != NULL) {
         output_result(json_pack("{sI sI}", "exported", count, "revision", revision),
                       "exported %lld records of revision %lld\n", count, revision);
     } else if (code == EXIT_DONE && isatty(STDERR_FILENO)) {
@@ -109,5 +109,5 @@ int command_export(int argc, char **argv)
 {
     static const struct action actions[] = {{NULL, 0, 1, "file revision stale", export_records},
                                             {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -38,48 +38,48 @@ static bool capture_help(const struct command *command, struct sr_buf *out)
     return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0 && is_read;
 }
 
-static struct help_part *begin_part(struct help *help, enum help_kind kind)
+static struct help_section *add_section(struct help *help, enum help_kind kind)
 {
-    sr_check(help->count < HELP_PARTS_MAX);
-    help->parts[help->count].kind = kind;
-    return &help->parts[help->count++];
+    sr_check(help->count < HELP_SECTIONS_MAX);
+    help->sections[help->count].kind = kind;
+    return &help->sections[help->count++];
 }
 
-/* @part is that of the line before, or NULL after an empty one. Returns that of @line. */
-static struct help_part *take_line(struct help *help, struct help_part *part, const char *line)
+/* @section is that of the line before, or NULL after an empty one. Returns that of @line. */
+static struct help_section *parse_line(struct help *help, struct help_section *section, const char *line)
 {
     size_t indent = strspn(line, " ");
     line += indent;
     if (strncmp(line, "usage: ", 7) == 0) {
-        part = begin_part(help, HELP_USAGE);
+        section = add_section(help, HELP_USAGE);
         line += 7;
-    } else if (part != NULL && part->kind == HELP_USAGE) {
-        part = strncmp(line, "strongroom ", 11) == 0 ? begin_part(help, HELP_USAGE) : part;
+    } else if (section != NULL && section->kind == HELP_USAGE) {
+        section = strncmp(line, "strongroom ", 11) == 0 ? add_section(help, HELP_USAGE) : section;
     } else if (indent == 2) {
         const char *gap = strstr(line, "  ");
         size_t size = gap != NULL ? (size_t)(gap - line) : strlen(line);
-        part = begin_part(help, HELP_ENTRY);
-        sr_check(size < sizeof(part->term));
-        memcpy(part->term, line, size);
+        section = add_section(help, HELP_ENTRY);
+        sr_check(size < sizeof(section->term));
+        memcpy(section->term, line, size);
         line += size + strspn(line + size, " ");
-    } else if (part == NULL || part->kind != (indent == 0 ? HELP_TEXT : HELP_ENTRY)) {
-        part = begin_part(help, indent == 0 ? HELP_TEXT : HELP_EXAMPLE);
+    } else if (section == NULL || section->kind != (indent == 0 ? HELP_TEXT : HELP_ENTRY)) {
+        section = add_section(help, indent == 0 ? HELP_TEXT : HELP_EXAMPLE);
     }
-    size_t used = strlen(part->text);
-    size_t capacity = sizeof(part->text) - used;
-    int size = snprintf(part->text + used, capacity, "%s%s", used > 0 ? " " : "", line);
+    size_t used = strlen(section->text);
+    size_t capacity = sizeof(section->text) - used;
+    int size = snprintf(section->text + used, capacity, "%s%s", used > 0 ? " " : "", line);
     sr_check((size_t)size < capacity);
-    return part;
+    return section;
 }
 
 struct help *help_read(const struct command *command)
 {
     struct sr_buf text = {0};
     struct help *help = capture_help(command, &text) ? sr_zalloc(sizeof(*help)) : NULL;
-    struct help_part *part = NULL;
+    struct help_section *section = NULL;
     for (char *rest = (char *)text.data; help != NULL && rest != NULL;) {
         const char *line = strsep(&rest, "\n");
-        part = *line == 0 ? NULL : take_line(help, part, line);
+        section = *line == 0 ? NULL : parse_line(help, section, line);
     }
     sr_buf_close(&text);
     return help;

@@ -14,18 +14,18 @@
 #include "base/buf.h"
 #include "client/cli/commands.h"
 
-#define HELP_PARTS_MAX 128
+#define HELP_SECTIONS_MAX 128
 
 enum help_kind { HELP_USAGE, HELP_TEXT, HELP_EXAMPLE, HELP_ENTRY };
 
-struct help_part {
+struct help_section {
     enum help_kind kind;
     char term[128];  /* of an entry */
     char text[1024]; /* its lines, joined by spaces */
 };
 
 struct help {
-    struct help_part parts[HELP_PARTS_MAX];
+    struct help_section sections[HELP_SECTIONS_MAX];
     size_t count;
 };
 

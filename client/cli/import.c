@@ -22,7 +22,7 @@ struct import {
     const char *file; /* NULL: the snapshot comes from `etcd` */
     struct sr_remote etcd;
     int64_t etcd_revision; /* after the snapshot */
-    bool without_digest;
+    bool skip_hash_check;
     bool with_leased;
     int64_t bump;
     struct sr_config *config;
@@ -61,40 +61,40 @@ static void print_help(void)
           stdout);
 }
 
-static void print_made(const struct import *import, const struct sr_from_etcd *made)
+static void print_created(const struct import *import, const struct sr_from_etcd *created)
 {
     output_result(json_pack("{ss so so sI sI}", "type", "made", "member",
-                            text_json_id(made->member_id), "cluster",
-                            text_json_id(made->cluster_id), "versions",
-                            (json_int_t)made->result.versions, "revision",
-                            (json_int_t)made->result.final_revision),
+                            text_json_id(created->member_id), "cluster",
+                            text_json_id(created->cluster_id), "versions",
+                            (json_int_t)created->result.versions, "revision",
+                            (json_int_t)created->result.final_revision),
                   "made %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n"
                   "  holds        %" PRIu64 " versions, up to revision %" PRId64 "\n"
                   "  goes on      at revision %" PRId64 "%s\n"
                   "start strongroomd with %s, look at the records, then let the others join\n",
-                  import->config->data_dir, made->member_id, made->cluster_id,
-                  made->result.versions, made->result.revision, made->result.final_revision,
+                  import->config->data_dir, created->member_id, created->cluster_id,
+                  created->result.versions, created->result.revision, created->result.final_revision,
                   import->bump > 0 ? ", all before it compacted" : "", import->config_path);
-    if (import->etcd_revision > made->result.revision) {
+    if (import->etcd_revision > created->result.revision) {
         fprintf(stderr,
                 "strongroom import: SOMEBODY STILL WRITES TO ETCD: it is at revision %" PRId64
                 ", and what came after %" PRId64 " is not here\n",
-                import->etcd_revision, made->result.revision);
+                import->etcd_revision, created->result.revision);
     }
 }
 
-static int make_from(struct import *import, int fd)
+static int import_snapshot(struct import *import, int fd)
 {
     struct sr_err *err = &import->err;
-    struct sr_from_etcd made;
+    struct sr_from_etcd created;
     if (mkdir(import->destination.work, 0700) != 0 && errno != EEXIST) {
         return sr_err_errno(err, SR_IO, errno, "create %s", import->destination.work);
     }
-    int status = sr_from_etcd_make(import->config, &import->destination, fd, import->without_digest,
-                                   import->bump, &made, err);
-    (void)sr_copy_remove(import->destination.work, NULL);
+    int status = sr_from_etcd_create(import->config, &import->destination, fd, import->skip_hash_check,
+                                   import->bump, &created, err);
+    (void)sr_tree_remove(import->destination.work, NULL);
     if (status == SR_OK) {
-        print_made(import, &made);
+        print_created(import, &created);
     }
     return status;
 }
@@ -125,7 +125,7 @@ static int import_cluster(struct import *import)
     if (status != SR_OK) {
         return status;
     }
-    status = make_from(import, fd);
+    status = import_snapshot(import, fd);
     close(fd);
     return status == SR_OK
                ? SR_OK
@@ -133,7 +133,7 @@ static int import_cluster(struct import *import)
                                import->file != NULL ? import->file : "the snapshot of etcd");
 }
 
-static bool take_bump(struct import *import, const char *value)
+static bool parse_bump(struct import *import, const char *value)
 {
     char *end = NULL;
     errno = 0;
@@ -154,7 +154,7 @@ static int parse_options(int argc, char **argv, struct import *import)
                                             {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == 'b' && !take_bump(import, optarg)) {
+        if (option == 'b' && !parse_bump(import, optarg)) {
             fprintf(stderr, "strongroom import: --bump %s: this must be a whole number\n", optarg);
             return EXIT_USAGE;
         }
@@ -164,14 +164,14 @@ static int parse_options(int argc, char **argv, struct import *import)
         import->config_path = option == 'c' ? optarg : import->config_path;
         import->file = option == 'f' ? optarg : import->file;
         import->with_leased = import->with_leased || option == 'l';
-        import->without_digest = import->without_digest || option == 's';
+        import->skip_hash_check = import->skip_hash_check || option == 's';
     }
     return EXIT_DONE;
 }
 
-static int check_options(const struct import *import, bool has_words)
+static int check_options(const struct import *import, bool has_args)
 {
-    if (has_words || import->with_leased || import->etcd.profile != NULL ||
+    if (has_args || import->with_leased || import->etcd.profile != NULL ||
         import->config_path == NULL ||
         (import->file == NULL) == (import->etcd.settings[SETTING_ENDPOINTS] == NULL)) {
         return output_failure("strongroom import", EXIT_USAGE, NULL,

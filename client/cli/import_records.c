@@ -12,13 +12,13 @@
 
 #include "client/cli/loader.h"
 
-#define PIECE_BYTES    65536
+#define CHUNK_BYTES    65536
 #define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
-#define QUIET_MS       50 /* after so long without input, a batch goes as it is */
+#define IDLE_FLUSH_MS       50 /* after so long without input, a batch goes as it is */
 
 /* One pass over the input. */
 struct pass {
-    struct invocation *call;
+    struct command_context *ctx;
     int fd;
     struct loader *loader; /* NULL: it only checks */
     struct progress checked;
@@ -28,7 +28,7 @@ struct pass {
     struct sr_buf value;
 };
 
-static int take_record(struct pass *pass, const json_t *object, struct sr_err *err)
+static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
 {
     if (text_from_json(object, "key", &pass->key, err) != SR_OK ||
         text_from_json(object, "value", &pass->value, err) != SR_OK) {
@@ -40,7 +40,7 @@ static int take_record(struct pass *pass, const json_t *object, struct sr_err *e
     if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
         return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
     }
-    if (json_is_string(json_object_get(object, "lease")) && !pass->call->with_leased) {
+    if (json_is_string(json_object_get(object, "lease")) && !pass->ctx->with_leased) {
         pass->leased++;
     } else if (pass->loader == NULL) {
         progress_add(&pass->checked, 1);
@@ -50,7 +50,7 @@ static int take_record(struct pass *pass, const json_t *object, struct sr_err *e
     return SR_OK;
 }
 
-static int take_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
+static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
 {
     pass->lines++;
     while (line.size > 0 && isspace(line.data[line.size - 1])) {
@@ -63,7 +63,7 @@ static int take_line(struct pass *pass, struct sr_bytes line, struct sr_err *err
     int status = sr_json_parse(line, &tree, err);
     if (status == SR_OK) {
         status = tree.size == line.size
-                     ? take_record(pass, tree.root, err)
+                     ? process_record(pass, tree.root, err)
                      : sr_err_set(err, SR_INVALID, "something follows the record");
     }
     json_decref(tree.root);
@@ -71,13 +71,13 @@ static int take_line(struct pass *pass, struct sr_bytes line, struct sr_err *err
 }
 
 /* Take the whole lines of @text, and leave the rest in it. */
-static int take_lines(struct pass *pass, struct sr_buf *text, struct sr_err *err)
+static int process_lines(struct pass *pass, struct sr_buf *text, struct sr_err *err)
 {
     const uint8_t *end = NULL;
     size_t at = 0;
     while ((end = memchr(text->data + at, '\n', text->size - at)) != NULL) {
         struct sr_bytes line = {text->data + at, (size_t)(end - text->data) - at};
-        if (take_line(pass, line, err) != SR_OK) {
+        if (process_line(pass, line, err) != SR_OK) {
             return err->status;
         }
         at += line.size + 1;
@@ -93,8 +93,8 @@ static int take_lines(struct pass *pass, struct sr_buf *text, struct sr_err *err
 static bool await_input(struct pass *pass)
 {
     while (pass->loader->exit_code == EXIT_DONE &&
-           !invocation_poll(pass->call, pass->fd, QUIET_MS)) {
-        if (pass->loader->under_way == 0) {
+           !command_poll(pass->ctx, pass->fd, IDLE_FLUSH_MS)) {
+        if (pass->loader->in_flight == 0) {
             loader_flush(pass->loader);
         }
     }
@@ -107,15 +107,15 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     int status = SR_OK;
     ssize_t size = 1;
     while (status == SR_OK && size > 0 && (pass->loader == NULL || await_input(pass))) {
-        sr_buf_reserve(&text, PIECE_BYTES);
-        size = read(pass->fd, text.data + text.size, PIECE_BYTES);
+        sr_buf_reserve(&text, CHUNK_BYTES);
+        size = read(pass->fd, text.data + text.size, CHUNK_BYTES);
         if (size < 0) {
             status = sr_err_errno(err, SR_IO, errno, "read");
         } else if (size == 0) {
-            status = take_line(pass, (struct sr_bytes){text.data, text.size}, err);
+            status = process_line(pass, (struct sr_bytes){text.data, text.size}, err);
         } else {
             text.size += (size_t)size;
-            status = take_lines(pass, &text, err);
+            status = process_lines(pass, &text, err);
         }
     }
     progress_clear();
@@ -125,25 +125,25 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     return status;
 }
 
-static int import_from(struct invocation *call, int fd, const char *name)
+static int import_from(struct command_context *ctx, int fd, const char *name)
 {
     struct sr_err err = {0};
-    struct pass check = {.call = call, .fd = fd, .checked = {.verb = "checked"}};
+    struct pass check = {.ctx = ctx, .fd = fd, .checked = {.verb = "checked"}};
     off_t start = lseek(fd, 0, SEEK_CUR);
     if (start >= 0 && (run_pass(&check, &err) != SR_OK || lseek(fd, start, SEEK_SET) != start)) {
-        return output_failure(call->command, EXIT_USAGE,
+        return output_failure(ctx->command, EXIT_USAGE,
                               "nothing is written: mend the file, and import it again", "%s: %s",
                               name, err.text);
     }
     struct loader loader;
-    struct pass pass = {.call = call, .fd = fd, .loader = &loader};
-    loader_open(&loader, call, check.checked.done);
+    struct pass pass = {.ctx = ctx, .fd = fd, .loader = &loader};
+    loader_open(&loader, ctx, check.checked.done);
     int status = run_pass(&pass, &err);
     if (loader_close(&loader) != EXIT_DONE) {
         return loader.exit_code;
     }
     if (status != SR_OK) {
-        return output_failure(call->command, EXIT_FAILED,
+        return output_failure(ctx->command, EXIT_FAILED,
                               "the lines before it are written: mend it, and import the rest",
                               "%s: %s", name, err.text);
     }
@@ -157,17 +157,17 @@ static int import_from(struct invocation *call, int fd, const char *name)
     return EXIT_DONE;
 }
 
-static int import_file(struct invocation *call)
+static int import_file(struct command_context *ctx)
 {
-    const char *path = call->words[0];
+    const char *path = ctx->args[0];
     if (strcmp(path, "-") == 0) {
-        return import_from(call, STDIN_FILENO, "standard input");
+        return import_from(ctx, STDIN_FILENO, "standard input");
     }
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return output_failure(call->command, EXIT_USAGE, NULL, "open %s: %m", path);
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "open %s: %m", path);
     }
-    int code = import_from(call, fd, path);
+    int code = import_from(ctx, fd, path);
     close(fd);
     return code;
 }
@@ -175,5 +175,5 @@ static int import_file(struct invocation *call)
 int command_import_records(int argc, char **argv, void (*print_help)(void))
 {
     static const struct action actions[] = {{NULL, 1, 1, "with-leased", import_file}, {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -155,9 +155,9 @@ static void print_commands(const struct plan *plan)
                   plan->nodes[0].host);
 }
 
-static bool ask(const char *question, char line[LINE_MAX])
+static bool prompt_line(const char *prompt, char line[LINE_MAX])
 {
-    fprintf(stderr, "%s: ", question);
+    fprintf(stderr, "%s: ", prompt);
     if (fgets(line, LINE_MAX, stdin) == NULL) {
         return false;
     }
@@ -165,18 +165,18 @@ static bool ask(const char *question, char line[LINE_MAX])
     return *line != 0;
 }
 
-static void ask_missing(struct plan *plan)
+static void prompt_missing(struct plan *plan)
 {
     static char name[LINE_MAX];
     char line[LINE_MAX];
-    while (!sr_is_name(plan->name) && ask("Name of the cluster (a-z, 0-9, -)", name)) {
+    while (!sr_is_name(plan->name) && prompt_line("Name of the cluster (a-z, 0-9, -)", name)) {
         plan->name = name;
     }
     bool complete = plan->count >= 3;
-    while (!complete && ask("Machine as NAME,ZONE,HOST (empty: no more)", line)) {
-        const char *fault = add_node(plan, line);
-        if (fault != NULL) {
-            fprintf(stderr, "%s\n", fault);
+    while (!complete && prompt_line("Machine as NAME,ZONE,HOST (empty: no more)", line)) {
+        const char *error = add_node(plan, line);
+        if (error != NULL) {
+            fprintf(stderr, "%s\n", error);
         }
     }
     if (plan->out == NULL) {
@@ -184,12 +184,12 @@ static void ask_missing(struct plan *plan)
     }
 }
 
-static int set_days(const char *option, int64_t most, uint64_t *ret_ms)
+static int set_days(const char *option, int64_t max, uint64_t *ret_ms)
 {
     int64_t days = 0;
-    if (!text_to_number(optarg, 1, most, &days)) {
+    if (!text_to_number(optarg, 1, max, &days)) {
         return output_failure(COMMAND, EXIT_USAGE, NULL, "%s takes a number from 1 to %d", option,
-                              (int)most);
+                              (int)max);
     }
     *ret_ms = (uint64_t)days * DAY_MS;
     return EXIT_DONE;
@@ -211,16 +211,16 @@ static int set_option(struct plan *plan, int option)
             return EXIT_DONE;
         }
     }
-    const char *fault = NULL;
+    const char *error = NULL;
     switch (option) {
     case '6':
         plan->ipv6 = true;
         return EXIT_DONE;
     case 'n':
-        fault = add_node(plan, optarg);
-        return fault == NULL
+        error = add_node(plan, optarg);
+        return error == NULL
                    ? EXIT_DONE
-                   : output_failure(COMMAND, EXIT_USAGE, NULL, "--node %s: %s", optarg, fault);
+                   : output_failure(COMMAND, EXIT_USAGE, NULL, "--node %s: %s", optarg, error);
     case 'A':
         return set_days("--audit-days", 36500, &plan->policy.audit_retention_ms);
     case 'H':
@@ -279,7 +279,7 @@ int command_init(int argc, char **argv)
         return EXIT_USAGE;
     }
     if (isatty(STDIN_FILENO)) {
-        ask_missing(&plan);
+        prompt_missing(&plan);
     }
     if (!sr_is_name(plan.name)) {
         return output_failure(COMMAND, EXIT_USAGE, NULL,

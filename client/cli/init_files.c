@@ -251,6 +251,6 @@ bool init_write(const struct plan *plan, struct sr_err *err)
     if (resolved && write_all(plan, err)) {
         return true;
     }
-    (void)sr_copy_remove(resolved ? path : plan->out, &(struct sr_err){0});
+    (void)sr_tree_remove(resolved ? path : plan->out, &(struct sr_err){0});
     return false;
 }

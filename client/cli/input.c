@@ -15,13 +15,13 @@
 #include <termios.h>
 #include <unistd.h>
 
-#define PIECE_BYTES 65536
+#define CHUNK_BYTES 65536
 
 int input_read_fd(int fd, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
 {
     while (out->size <= bytes_max) {
-        sr_buf_reserve(out, PIECE_BYTES);
-        ssize_t size = read(fd, out->data + out->size, PIECE_BYTES);
+        sr_buf_reserve(out, CHUNK_BYTES);
+        ssize_t size = read(fd, out->data + out->size, CHUNK_BYTES);
         if (size <= 0) {
             return size == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read");
         }
@@ -71,9 +71,9 @@ static int read_line(int fd, char *ret, struct sr_err *err)
 }
 
 /* While the echo is off, these signals only end the wait, so that the terminal gets it back. */
-static int ask_terminal(int fd, const char *prompt, char *ret, struct sr_err *err)
+static int prompt_terminal(int fd, const char *prompt, char *ret, struct sr_err *err)
 {
-    struct termios usual;
+    struct termios saved;
     sigset_t signals;
     sigset_t before;
     sigemptyset(&signals);
@@ -81,11 +81,11 @@ static int ask_terminal(int fd, const char *prompt, char *ret, struct sr_err *er
     sigaddset(&signals, SIGQUIT);
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGTSTP);
-    int signal_fd = tcgetattr(fd, &usual) == 0 ? signalfd(-1, &signals, SFD_CLOEXEC) : -1;
+    int signal_fd = tcgetattr(fd, &saved) == 0 ? signalfd(-1, &signals, SFD_CLOEXEC) : -1;
     if (signal_fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "hide what is typed");
     }
-    struct termios hidden = usual;
+    struct termios hidden = saved;
     hidden.c_lflag &= ~(tcflag_t)ECHO;
     sigprocmask(SIG_BLOCK, &signals, &before);
     tcsetattr(fd, TCSAFLUSH, &hidden);
@@ -94,7 +94,7 @@ static int ask_terminal(int fd, const char *prompt, char *ret, struct sr_err *er
     int status = poll(fds, 2, -1) > 0 && fds[1].revents == 0
                      ? read_line(fd, ret, err)
                      : sr_err_set(err, SR_INVALID, "no password was typed");
-    tcsetattr(fd, TCSAFLUSH, &usual);
+    tcsetattr(fd, TCSAFLUSH, &saved);
     dprintf(fd, "\n");
     close(signal_fd);
     sigprocmask(SIG_SETMASK, &before, NULL);
@@ -114,7 +114,7 @@ int input_password(const char *path, const char *variable, const char *prompt,
                    ? sr_err_errno(err, SR_IO, errno, "open %s", path)
                    : sr_err_set(err, SR_INVALID, "there is no terminal to ask for the password");
     }
-    int status = path != NULL ? read_line(fd, ret, err) : ask_terminal(fd, prompt, ret, err);
+    int status = path != NULL ? read_line(fd, ret, err) : prompt_terminal(fd, prompt, ret, err);
     close(fd);
     return status == SR_OK || path == NULL ? status : sr_err_prefix(err, "%s", path);
 }

@@ -41,118 +41,118 @@ static const struct option options[] = {
 
 /* ---- The command line ---- */
 
-static bool take_repeat(struct invocation *call, const char *text)
+static bool parse_request_id(struct command_context *ctx, const char *text)
 {
-    size_t size = sizeof(call->repeat.bytes);
+    size_t size = sizeof(ctx->request_id.bytes);
     if (strspn(text, "0123456789abcdef") != 2 * size || text[2 * size] != 0) {
         return false;
     }
     for (size_t i = 0; i < size; i++) {
-        call->repeat.bytes[i] =
+        ctx->request_id.bytes[i] =
             (uint8_t)strtoul((char[]){text[2 * i], text[2 * i + 1], 0}, NULL, 16);
     }
-    call->options.repeat = &call->repeat;
+    ctx->options.repeat = &ctx->request_id;
     return true;
 }
 
-static bool take_fence(struct invocation *call)
+static bool load_fence(struct command_context *ctx)
 {
     const char *key = getenv("STRONGROOM_LOCK_KEY");
     const char *token = getenv("STRONGROOM_LOCK_TOKEN");
-    if (key == NULL || token == NULL || strlen(key) > sizeof(call->fence.key)) {
+    if (key == NULL || token == NULL || strlen(key) > sizeof(ctx->fence.key)) {
         return false;
     }
-    call->fence.key_size = strlen(key);
-    memcpy(call->fence.key, key, call->fence.key_size);
-    call->options.fence = &call->fence;
-    return text_to_number(token, 1, INT64_MAX, &call->fence.token);
+    ctx->fence.key_size = strlen(key);
+    memcpy(ctx->fence.key, key, ctx->fence.key_size);
+    ctx->options.fence = &ctx->fence;
+    return text_to_number(token, 1, INT64_MAX, &ctx->fence.token);
 }
 
 /* Returns what is wrong, or NULL. */
-static const char *take_option(struct invocation *call, int option, const char *value)
+static const char *parse_option(struct command_context *ctx, int option, const char *value)
 {
     switch (option) {
     case 'e':
-        call->options.end = strongroom_text(value);
+        ctx->options.end = strongroom_text(value);
         return *value != 0 ? NULL : "the key is empty";
     case 'r':
     case 'n':
         return text_to_number(value, 1, INT64_MAX,
-                              option == 'r' ? &call->options.revision : &call->options.limit)
+                              option == 'r' ? &ctx->options.revision : &ctx->options.limit)
                    ? NULL
                    : "not a number above 0";
     case 't':
     case 'w':
         return text_to_seconds(value, WAIT_MAX,
-                               option == 't' ? &call->ttl_seconds : &call->wait_seconds)
+                               option == 't' ? &ctx->ttl_seconds : &ctx->wait_seconds)
                    ? NULL
                    : "not a duration from 1 to 2000000 seconds, such as 90, 15m, or 1h";
     case 'l':
-        return text_to_lease(value, &call->options.lease) ? NULL : "not a hexadecimal id";
+        return text_to_lease(value, &ctx->options.lease) ? NULL : "not a hexadecimal id";
     case 'R':
-        return take_repeat(call, value) ? NULL : "not 32 hexadecimal digits";
+        return parse_request_id(ctx, value) ? NULL : "not 32 hexadecimal digits";
     case 'F':
-        return take_fence(call) ? NULL : "this does not run under `strongroom lock`";
+        return load_fence(ctx) ? NULL : "this does not run under `strongroom lock`";
     case 'f':
     case 'p':
-        call->file = value;
+        ctx->file = value;
         return NULL;
     case 'P':
-        call->no_password = true;
+        ctx->no_password = true;
         return NULL;
     case 'y':
-        call->is_confirmed = true;
+        ctx->is_confirmed = true;
         return NULL;
     case 'L':
-        call->with_leased = true;
+        ctx->with_leased = true;
         return NULL;
     default:
-        call->options.flags |= (uint32_t)option & ~FLAG;
+        ctx->options.flags |= (uint32_t)option & ~FLAG;
         return NULL;
     }
 }
 
 /* @given has the value of each row of the table, or NULL. */
-static int take_options(struct invocation *call, const struct action *action, const char **given)
+static int apply_options(struct command_context *ctx, const struct action *action, const char **given)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         if (given[i] == NULL) {
             continue;
         }
-        const char *fault = options_has_word(action->options, options[i].name)
-                                ? take_option(call, options[i].val, given[i])
+        const char *error = options_has_word(action->options, options[i].name)
+                                ? parse_option(ctx, options[i].val, given[i])
                                 : "it does not take this option";
-        if (fault != NULL) {
-            return output_failure(call->command, EXIT_USAGE, NULL, "--%s: %s", options[i].name,
-                                  fault);
+        if (error != NULL) {
+            return output_failure(ctx->command, EXIT_USAGE, NULL, "--%s: %s", options[i].name,
+                                  error);
         }
     }
-    uint32_t ranges = call->options.flags & (STRONGROOM_PREFIX | STRONGROOM_FROM_KEY);
-    if (__builtin_popcount(ranges) + (call->options.end.size > 0) > 1) {
-        return output_failure(call->command, EXIT_USAGE, NULL,
+    uint32_t ranges = ctx->options.flags & (STRONGROOM_PREFIX | STRONGROOM_FROM_KEY);
+    if (__builtin_popcount(ranges) + (ctx->options.end.size > 0) > 1) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "--prefix, --from-key and --end exclude each other");
     }
-    if (call->word_count < action->least || call->word_count > action->most) {
-        return output_failure(call->command, EXIT_USAGE, NULL, "too %s arguments",
-                              call->word_count < action->least ? "few" : "many");
+    if (ctx->arg_count < action->min_args || ctx->arg_count > action->max_args) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "too %s arguments",
+                              ctx->arg_count < action->min_args ? "few" : "many");
     }
     return EXIT_DONE;
 }
 
 /* Take the name of the action from the words. NULL: there is none, which is told. */
-static const struct action *find_action(struct invocation *call, const struct action *actions)
+static const struct action *find_action(struct command_context *ctx, const struct action *actions)
 {
     char names[160] = "";
-    struct suggestion suggestion = {.word = call->word_count > 0 ? call->words[0] : ""};
+    struct suggestion suggestion = {.word = ctx->arg_count > 0 ? ctx->args[0] : ""};
     for (const struct action *action = actions; action->run != NULL; action++) {
         if (action->name == NULL) {
             return action;
         }
-        if (call->word_count > 0 && strcmp(call->words[0], action->name) == 0) {
-            size_t used = strlen(call->command);
-            snprintf(call->command + used, sizeof(call->command) - used, " %s", action->name);
-            call->words++;
-            call->word_count--;
+        if (ctx->arg_count > 0 && strcmp(ctx->args[0], action->name) == 0) {
+            size_t used = strlen(ctx->command);
+            snprintf(ctx->command + used, sizeof(ctx->command) - used, " %s", action->name);
+            ctx->args++;
+            ctx->arg_count--;
             return action;
         }
         suggestion_add(&suggestion, "", action->name);
@@ -163,27 +163,27 @@ static const struct action *find_action(struct invocation *call, const struct ac
                                          : ", ",
                  action->name);
     }
-    output_failure(call->command, EXIT_USAGE, suggestion.text[0] != 0 ? suggestion.text : NULL,
+    output_failure(ctx->command, EXIT_USAGE, suggestion.text[0] != 0 ? suggestion.text : NULL,
                    "say %s", names);
     return NULL;
 }
 
-static void close_invocation(struct invocation *call)
+static void close_context(struct command_context *ctx)
 {
-    strongroom_stream_close(call->stream);
-    call->stream = NULL; /* for the last completions */
-    strongroom_close(call->client);
-    strongroom_result_free(call->result);
-    sr_remote_close(&call->remote);
+    strongroom_stream_close(ctx->stream);
+    ctx->stream = NULL; /* for the last completions */
+    strongroom_close(ctx->client);
+    strongroom_result_free(ctx->result);
+    sr_remote_close(&ctx->remote);
 }
 
-int invocation_run(int argc, char **argv, void (*print_help)(void), const struct action *actions)
+int command_run(int argc, char **argv, void (*print_help)(void), const struct action *actions)
 {
-    struct invocation call = {0};
+    struct command_context ctx = {0};
     const char *given[OPTION_COUNT] = {0};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        int code = sr_remote_option(&call.remote, option, optarg);
+        int code = sr_remote_option(&ctx.remote, option, optarg);
         if (option == '?' || code > EXIT_DONE) {
             return EXIT_USAGE;
         }
@@ -193,107 +193,107 @@ int invocation_run(int argc, char **argv, void (*print_help)(void), const struct
             }
         }
     }
-    snprintf(call.command, sizeof(call.command), "strongroom %s", argv[0]);
-    call.words = argv + optind;
-    call.word_count = argc - optind;
-    const struct action *action = find_action(&call, actions);
-    if (action == NULL || take_options(&call, action, given) != EXIT_DONE) {
+    snprintf(ctx.command, sizeof(ctx.command), "strongroom %s", argv[0]);
+    ctx.args = argv + optind;
+    ctx.arg_count = argc - optind;
+    const struct action *action = find_action(&ctx, actions);
+    if (action == NULL || apply_options(&ctx, action, given) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    int code = action->run(&call);
-    close_invocation(&call);
+    int code = action->run(&ctx);
+    close_context(&ctx);
     return code;
 }
 
-struct strongroom_bytes invocation_word(const struct invocation *call, int index)
+struct strongroom_bytes command_arg(const struct command_context *ctx, int index)
 {
-    return strongroom_text(index < call->word_count ? call->words[index] : "");
+    return strongroom_text(index < ctx->arg_count ? ctx->args[index] : "");
 }
 
 /* ---- Calls ---- */
 
-static _Noreturn void give_up(struct invocation *call, int code)
+static _Noreturn void close_and_exit(struct command_context *ctx, int code)
 {
-    close_invocation(call);
+    close_context(ctx);
     exit(code);
 }
 
-static void open_remote(struct invocation *call)
+static void open_remote(struct command_context *ctx)
 {
-    if (call->remote.command == NULL && sr_remote_open(&call->remote, call->command) != EXIT_DONE) {
-        give_up(call, EXIT_USAGE);
+    if (ctx->remote.command == NULL && sr_remote_open(&ctx->remote, ctx->command) != EXIT_DONE) {
+        close_and_exit(ctx, EXIT_USAGE);
     }
 }
 
 /* The first call fails at once for a wrong address or certificate. Later ones wait out failures. */
-struct strongroom *invocation_client(struct invocation *call)
+struct strongroom *command_client(struct command_context *ctx)
 {
-    if (call->client != NULL) {
-        return call->client;
+    if (ctx->client != NULL) {
+        return ctx->client;
     }
-    open_remote(call);
-    struct strongroom_config config = sr_remote_config(&call->remote);
+    open_remote(ctx);
+    struct strongroom_config config = sr_remote_config(&ctx->remote);
     struct strongroom_options first = {.flags = STRONGROOM_FAIL_FAST};
-    if (strongroom_open(&config, &call->client, invocation_result(call)) != STRONGROOM_OK ||
-        strongroom_get_members(call->client, &first, invocation_result(call)) != STRONGROOM_OK) {
-        give_up(call, invocation_fail(call));
+    if (strongroom_open(&config, &ctx->client, command_result(ctx)) != STRONGROOM_OK ||
+        strongroom_get_members(ctx->client, &first, command_result(ctx)) != STRONGROOM_OK) {
+        close_and_exit(ctx, command_fail(ctx));
     }
-    invocation_result(call);
-    return call->client;
+    command_result(ctx);
+    return ctx->client;
 }
 
-const struct strongroom_result **invocation_result(struct invocation *call)
+const struct strongroom_result **command_result(struct command_context *ctx)
 {
-    strongroom_result_free(call->result);
-    call->result = NULL;
-    return &call->result;
+    strongroom_result_free(ctx->result);
+    ctx->result = NULL;
+    return &ctx->result;
 }
 
-int invocation_fail(const struct invocation *call)
+int command_fail(const struct command_context *ctx)
 {
     static const struct strongroom_request_id none;
-    struct strongroom_result result = *call->result;
-    if (call->options.repeat != NULL &&
+    struct strongroom_result result = *ctx->result;
+    if (ctx->options.repeat != NULL &&
         (result.code == STRONGROOM_TIMEOUT || result.code == STRONGROOM_UNAVAILABLE ||
          result.code == STRONGROOM_UNAUTHENTICATED)) {
         result.code = STRONGROOM_OUTCOME_UNKNOWN; /* we know no more than before */
-        result.request_id = call->repeat;
+        result.request_id = ctx->request_id;
     }
     if (result.code != STRONGROOM_OUTCOME_UNKNOWN ||
         memcmp(&result.request_id, &none, sizeof(none)) == 0) {
-        return output_failed_call(call->command, &result, sr_remote_advice(&result));
+        return output_failed_call(ctx->command, &result, sr_remote_hint(&result));
     }
     char id[2 * sizeof(none) + 1];
-    char advice[160];
+    char hint[160];
     for (size_t i = 0; i < sizeof(none); i++) {
         snprintf(id + 2 * i, 3, "%02x", result.request_id.bytes[i]);
     }
-    snprintf(advice, sizeof(advice),
+    snprintf(hint, sizeof(hint),
              "to make sure that it happens once, run the same command within nine minutes with "
              "--repeat %s",
              id);
     output_result(json_pack("{ss}", "repeat", id), "");
-    return output_failed_call(call->command, &result, advice);
+    return output_failed_call(ctx->command, &result, hint);
 }
 
-const void *invocation_ask(struct invocation *call, const char *method, enum sr_remote_use use,
+const void *command_call(struct command_context *ctx, const char *method, enum sr_remote_use use,
                            const ProtobufCMessage *request,
                            const ProtobufCMessageDescriptor *response_descriptor)
 {
     struct sr_err err = {0};
-    open_remote(call);
-    const void *message = sr_remote_call(&call->remote, method, use, request, response_descriptor, NULL, &err);
+    open_remote(ctx);
+    const void *message = sr_remote_call(&ctx->remote, method, use, request, response_descriptor, NULL, &err);
     if (message == NULL) {
-        give_up(call, sr_remote_fail(&call->remote, &err));
+        close_and_exit(ctx, sr_remote_fail(&ctx->remote, &err));
     }
     return message;
 }
 
-bool invocation_poll(struct invocation *call, int fd, int timeout_ms)
+bool command_poll(struct command_context *ctx, int fd, int timeout_ms)
 {
     struct pollfd fds[] = {{.fd = fd, .events = POLLIN},
-                           {.fd = strongroom_fd(call->client), .events = POLLIN}};
+                           {.fd = strongroom_fd(ctx->client), .events = POLLIN}};
     (void)poll(fds, 2, timeout_ms);
-    strongroom_dispatch(call->client);
+    strongroom_dispatch(ctx->client);
     return fds[0].revents != 0;
 }

@@ -14,13 +14,13 @@
     "  --fence              act only while the `strongroom lock` around us holds its lock\n"       \
     "  --repeat ID          after exit code 5: find out what became of that write\n"
 
-struct invocation {
+struct command_context {
     char command[48]; /* for messages: "strongroom lease grant" */
-    char **words;     /* the arguments that are no options, and then NULL */
-    int word_count;
+    char **args;     /* the arguments that are no options, and then NULL */
+    int arg_count;
     struct sr_remote remote;
     struct strongroom_options options; /* as the command line sets them */
-    struct strongroom_request_id repeat;
+    struct strongroom_request_id request_id;
     struct strongroom_lock fence;
     const char *file;
     int64_t ttl_seconds;  /* 0: not given */
@@ -35,29 +35,29 @@ struct invocation {
 
 struct action {
     const char *name; /* NULL: the command has no other action */
-    int least;        /* how many words it takes */
-    int most;
+    int min_args;        /* how many words it takes */
+    int max_args;
     const char *options; /* their names, besides REMOTE_OPTIONS: "prefix stale" */
-    int (*run)(struct invocation *call);
+    int (*run)(struct command_context *ctx);
 };
 
 /* Run the one of @actions that @argv names, and return its exit code. The last action is {0}. */
-int invocation_run(int argc, char **argv, void (*print_help)(void), const struct action *actions);
+int command_run(int argc, char **argv, void (*print_help)(void), const struct action *actions);
 /* The client, which has no thread. If the settings are wrong, or no node answers, this tells so and
  * ends the process. */
-struct strongroom *invocation_client(struct invocation *call);
+struct strongroom *command_client(struct command_context *ctx);
 /* Free the last result, and return the place for the next. */
-const struct strongroom_result **invocation_result(struct invocation *call);
+const struct strongroom_result **command_result(struct command_context *ctx);
 /* Tell why the last result is a failure. Returns the exit code. */
-int invocation_fail(const struct invocation *call);
+int command_fail(const struct command_context *ctx);
 /* The word @index, or no bytes if there are fewer. */
-struct strongroom_bytes invocation_word(const struct invocation *call, int index);
+struct strongroom_bytes command_arg(const struct command_context *ctx, int index);
 /* As sr_remote_call, but a failure is told, and ends the process. */
-const void *invocation_ask(struct invocation *call, const char *method, enum sr_remote_use use,
+const void *command_call(struct command_context *ctx, const char *method, enum sr_remote_use use,
                            const ProtobufCMessage *request,
                            const ProtobufCMessageDescriptor *response_descriptor);
 /* Wait until the client has work or @fd is readable, but at most @timeout_ms, and do that work.
  * Both may be -1. Returns whether @fd is readable. */
-bool invocation_poll(struct invocation *call, int fd, int timeout_ms);
+bool command_poll(struct command_context *ctx, int fd, int timeout_ms);
 
 #endif

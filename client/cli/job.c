@@ -20,21 +20,21 @@
 
 #define GENERATIONS_MAX 1024
 
-static int report_no_start(const char *who, const char *program)
+static int report_start_failure(const char *command, const char *program)
 {
-    return output_failure(who, errno == ENOENT ? 127 : 126, "check that the command runs by itself",
+    return output_failure(command, errno == ENOENT ? 127 : 126, "check that the command runs by itself",
                           "%s: %s", program, strerror(errno));
 }
 
-void job_start(struct job *job, const char *who, char **argv, const sigset_t *blocked)
+void child_start(struct child *child, const char *command, char **argv, const sigset_t *blocked)
 {
     pid_t parent = getpid();
     (void)signal(SIGCHLD, SIG_DFL); /* where it is ignored, exit codes get lost */
     prctl(PR_SET_CHILD_SUBREAPER, 1);
-    *job = (struct job){.pid = fork()};
-    if (job->pid < 0) {
-        *job = (struct job){.exit_code = report_no_start(who, argv[0])};
-    } else if (job->pid == 0) {
+    *child = (struct child){.pid = fork()};
+    if (child->pid < 0) {
+        *child = (struct child){.exit_code = report_start_failure(command, argv[0])};
+    } else if (child->pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != parent) {
             _exit(EXIT_LOST);
@@ -42,18 +42,18 @@ void job_start(struct job *job, const char *who, char **argv, const sigset_t *bl
         umask(callers_umask);
         sigprocmask(SIG_SETMASK, blocked, NULL);
         execvp(argv[0], argv);
-        _exit(report_no_start(who, argv[0]));
+        _exit(report_start_failure(command, argv[0]));
     }
 }
 
-bool job_reap(struct job *job)
+bool child_reap(struct child *child)
 {
     int status = 0;
     pid_t pid = 0;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
-        if (pid == job->pid) {
-            job->pid = 0;
-            job->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+        if (pid == child->pid) {
+            child->pid = 0;
+            child->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
         }
     }
     return pid == 0;
@@ -85,18 +85,18 @@ static bool is_descendant(pid_t pid)
     return false;
 }
 
-void job_signal(const struct job *job, int number, pid_t spared)
+void child_signal(const struct child *child, int number, pid_t excluded)
 {
     /* The list is made first: what a process starts in order to clean up must not get the signal.
      */
     struct dirent **entries = NULL;
     int count = scandir("/proc", &entries, NULL, NULL);
-    if (job->pid > 0 && job->pid != spared) {
-        kill(job->pid, number);
+    if (child->pid > 0 && child->pid != excluded) {
+        kill(child->pid, number);
     }
     for (int i = 0; i < count; i++) {
         pid_t pid = (pid_t)strtol(entries[i]->d_name, NULL, 10);
-        if (pid != job->pid && is_descendant(pid)) {
+        if (pid != child->pid && is_descendant(pid)) {
             kill(pid, number);
         }
         sr_free(entries[i]);

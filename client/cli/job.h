@@ -10,17 +10,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct job {
+struct child {
     pid_t pid;     /* of the command; 0: it does not run */
     int exit_code; /* once it has ended, as a shell gives it */
 };
 
-/* Start @argv, with the signals of @blocked blocked. If that fails, @who tells it on standard
+/* Start @argv, with the signals of @blocked blocked. If that fails, @command tells it on standard
  * error, and the job ends with 126 or 127. The command is killed if this process dies. */
-void job_start(struct job *job, const char *who, char **argv, const sigset_t *blocked);
+void child_start(struct child *child, const char *command, char **argv, const sigset_t *blocked);
 /* Take note of the processes that have ended. Returns whether any is left. It does not wait. */
-bool job_reap(struct job *job);
-/* Send the signal @number to all processes of the job but @spared, which may be 0. */
-void job_signal(const struct job *job, int number, pid_t spared);
+bool child_reap(struct child *child);
+/* Send the signal @number to all processes of the job but @excluded, which may be 0. */
+void child_signal(const struct child *child, int number, pid_t excluded);
 
 #endif

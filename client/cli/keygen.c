@@ -130,7 +130,7 @@ static void end_line(char *text)
 static int make_texts(struct recovery_texts *texts, struct sr_err *err)
 {
     struct sr_recovery_private *key = NULL;
-    int status = sr_recovery_draw(&key, err);
+    int status = sr_recovery_generate(&key, err);
     if (status != SR_OK) {
         return status;
     }

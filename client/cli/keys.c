@@ -33,31 +33,31 @@ static void print_get_help(void)
           stdout);
 }
 
-static int list_records(struct invocation *call);
+static int list_records(struct command_context *ctx);
 
-static int get_record(struct invocation *call)
+static int get_record(struct command_context *ctx)
 {
-    if (call->options.flags & STRONGROOM_PREFIX) {
-        return list_records(call);
+    if (ctx->options.flags & STRONGROOM_PREFIX) {
+        return list_records(ctx);
     }
-    if (call->options.limit > 0 || (call->options.flags & STRONGROOM_KEYS_ONLY)) {
-        return output_failure(call->command, EXIT_USAGE, NULL,
+    if (ctx->options.limit > 0 || (ctx->options.flags & STRONGROOM_KEYS_ONLY)) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "--keys-only and --limit need --prefix");
     }
-    struct strongroom *client = invocation_client(call);
+    struct strongroom *client = command_client(ctx);
     enum strongroom_code code =
-        strongroom_get(client, invocation_word(call, 0), &call->options, invocation_result(call));
+        strongroom_get(client, command_arg(ctx, 0), &ctx->options, command_result(ctx));
     if (code == STRONGROOM_NOT_FOUND) {
-        return output_failure(call->command, EXIT_NOT_FOUND,
+        return output_failure(ctx->command, EXIT_NOT_FOUND,
                               "`strongroom range PREFIX --keys-only` lists the keys",
                               "no record has this key");
     }
     if (code != STRONGROOM_OK) {
-        return invocation_fail(call);
+        return command_fail(ctx);
     }
-    struct strongroom_bytes value = call->result->records->value;
+    struct strongroom_bytes value = ctx->result->records->value;
     if (output_is_json()) {
-        output_object(records_json(call->result->records, true));
+        output_object(records_json(ctx->result->records, true));
     } else if (output_is_terminal()) {
         text_print(value, true);
         fputs(value.size > 0 && value.data[value.size - 1] == '\n' ? "" : "\n", stdout);
@@ -71,7 +71,7 @@ int command_get(int argc, char **argv)
 {
     static const struct action actions[] = {
         {NULL, 1, 1, "prefix keys-only limit revision stale", get_record}, {0}};
-    return invocation_run(argc, argv, print_get_help, actions);
+    return command_run(argc, argv, print_get_help, actions);
 }
 
 /* ---- put ---- */
@@ -90,30 +90,30 @@ static void print_put_help(void)
           stdout);
 }
 
-static int put_value(struct invocation *call, struct strongroom_bytes value)
+static int put_value(struct command_context *ctx, struct strongroom_bytes value)
 {
-    struct strongroom *client = invocation_client(call);
-    if (strongroom_put(client, invocation_word(call, 0), value, &call->options,
-                       invocation_result(call)) != STRONGROOM_OK) {
-        return invocation_fail(call);
+    struct strongroom *client = command_client(ctx);
+    if (strongroom_put(client, command_arg(ctx, 0), value, &ctx->options,
+                       command_result(ctx)) != STRONGROOM_OK) {
+        return command_fail(ctx);
     }
-    json_int_t revision = call->result->revision;
+    json_int_t revision = ctx->result->revision;
     output_result(json_pack("{sI}", "revision", revision), "written at revision %lld\n", revision);
     return EXIT_DONE;
 }
 
-static int put_record(struct invocation *call)
+static int put_record(struct command_context *ctx)
 {
-    if (call->word_count == 2) {
-        return call->file == NULL ? put_value(call, invocation_word(call, 1))
-                                  : output_failure(call->command, EXIT_USAGE, NULL,
+    if (ctx->arg_count == 2) {
+        return ctx->file == NULL ? put_value(ctx, command_arg(ctx, 1))
+                                  : output_failure(ctx->command, EXIT_USAGE, NULL,
                                                    "VALUE and --file exclude each other");
     }
     struct sr_buf value = {0};
     struct sr_err err = {0};
-    int code = input_read(call->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err) == SR_OK
-                   ? put_value(call, text_of(&value))
-                   : output_failure(call->command, EXIT_USAGE, NULL, "%s", err.text);
+    int code = input_read(ctx->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err) == SR_OK
+                   ? put_value(ctx, text_of(&value))
+                   : output_failure(ctx->command, EXIT_USAGE, NULL, "%s", err.text);
     sr_buf_wipe(&value);
     return code;
 }
@@ -122,7 +122,7 @@ int command_put(int argc, char **argv)
 {
     static const struct action actions[] = {{NULL, 1, 2, "file lease fence repeat", put_record},
                                             {0}};
-    return invocation_run(argc, argv, print_put_help, actions);
+    return command_run(argc, argv, print_put_help, actions);
 }
 
 /* ---- del ---- */
@@ -146,26 +146,26 @@ static void print_del_help(void)
 }
 
 /* Guards against `del person/$UNSET --prefix`. Returns an exit code. */
-static int confirm_range(struct invocation *call)
+static int confirm_range(struct command_context *ctx)
 {
-    struct strongroom *client = invocation_client(call);
-    struct strongroom_options options = {.flags = call->options.flags | STRONGROOM_COUNT_ONLY,
-                                         .end = call->options.end};
+    struct strongroom *client = command_client(ctx);
+    struct strongroom_options options = {.flags = ctx->options.flags | STRONGROOM_COUNT_ONLY,
+                                         .end = ctx->options.end};
     enum strongroom_code code =
-        strongroom_get(client, invocation_word(call, 0), &options, invocation_result(call));
+        strongroom_get(client, command_arg(ctx, 0), &options, command_result(ctx));
     if (code == STRONGROOM_DENIED) {
         return output_failed_call(
-            call->command, call->result,
+            ctx->command, ctx->result,
             "counting the records needs read permission; --yes deletes without counting");
     }
     if (code != STRONGROOM_OK) {
-        return invocation_fail(call);
+        return command_fail(ctx);
     }
-    long long count = call->result->count;
+    long long count = ctx->result->count;
     if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
         return count <= UNCONFIRMED_DELETES_MAX
                    ? EXIT_DONE
-                   : output_failure(call->command, EXIT_USAGE, "check the key, and add --yes",
+                   : output_failure(ctx->command, EXIT_USAGE, "check the key, and add --yes",
                                     "the range has %lld records; none was deleted", count);
     }
     char input[8] = "yes\n";
@@ -175,28 +175,28 @@ static int confirm_range(struct invocation *call)
     }
     return *input == 'y' || *input == 'Y'
                ? EXIT_DONE
-               : output_failure(call->command, EXIT_FAILED, "check the key",
+               : output_failure(ctx->command, EXIT_FAILED, "check the key",
                                 "no record was deleted");
 }
 
-static int delete_records(struct invocation *call)
+static int delete_records(struct command_context *ctx)
 {
-    if (*call->words[0] == 0) {
-        return output_failure(call->command, EXIT_USAGE, NULL, "the key is empty");
+    if (*ctx->args[0] == 0) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "the key is empty");
     }
-    bool is_range = call->options.end.size > 0 ||
-                    (call->options.flags & (STRONGROOM_PREFIX | STRONGROOM_FROM_KEY)) != 0;
-    int code = is_range && !call->is_confirmed ? confirm_range(call) : EXIT_DONE;
+    bool is_range = ctx->options.end.size > 0 ||
+                    (ctx->options.flags & (STRONGROOM_PREFIX | STRONGROOM_FROM_KEY)) != 0;
+    int code = is_range && !ctx->is_confirmed ? confirm_range(ctx) : EXIT_DONE;
     if (code != EXIT_DONE) {
         return code;
     }
-    struct strongroom *client = invocation_client(call);
-    if (strongroom_delete(client, invocation_word(call, 0), &call->options,
-                          invocation_result(call)) != STRONGROOM_OK) {
-        return invocation_fail(call);
+    struct strongroom *client = command_client(ctx);
+    if (strongroom_delete(client, command_arg(ctx, 0), &ctx->options,
+                          command_result(ctx)) != STRONGROOM_OK) {
+        return command_fail(ctx);
     }
-    json_int_t count = call->result->count;
-    json_int_t revision = call->result->revision;
+    json_int_t count = ctx->result->count;
+    json_int_t revision = ctx->result->revision;
     output_result(json_pack("{sI sI}", "deleted", count, "revision", revision),
                   "deleted %lld at revision %lld\n", count, revision);
     return EXIT_DONE;
@@ -206,7 +206,7 @@ int command_del(int argc, char **argv)
 {
     static const struct action actions[] = {
         {NULL, 1, 1, "prefix from-key end yes fence repeat", delete_records}, {0}};
-    return invocation_run(argc, argv, print_del_help, actions);
+    return command_run(argc, argv, print_del_help, actions);
 }
 
 /* ---- range ---- */
@@ -227,47 +227,47 @@ static void print_range_help(void)
           stdout);
 }
 
-static int count_records(struct invocation *call)
+static int count_records(struct command_context *ctx)
 {
-    struct strongroom *client = invocation_client(call);
-    if (strongroom_get(client, invocation_word(call, 0), &call->options, invocation_result(call)) !=
+    struct strongroom *client = command_client(ctx);
+    if (strongroom_get(client, command_arg(ctx, 0), &ctx->options, command_result(ctx)) !=
         STRONGROOM_OK) {
-        return invocation_fail(call);
+        return command_fail(ctx);
     }
-    json_int_t count = call->result->count;
+    json_int_t count = ctx->result->count;
     output_result(json_pack("{sI}", "count", count), "%lld\n", count);
     return EXIT_DONE;
 }
 
-static int list_records(struct invocation *call)
+static int list_records(struct command_context *ctx)
 {
-    struct strongroom_options *options = &call->options;
+    struct strongroom_options *options = &ctx->options;
     if (options->end.size == 0 && !(options->flags & STRONGROOM_FROM_KEY)) {
         options->flags |= STRONGROOM_PREFIX;
     }
     if (options->flags & STRONGROOM_COUNT_ONLY) {
-        return count_records(call);
+        return count_records(ctx);
     }
     size_t left = options->limit > 0 ? (size_t)options->limit : SIZE_MAX;
     options->limit = left <= PAGE_RECORDS_MAX ? options->limit : 0;
     struct output_table table = {0};
-    struct strongroom *client = invocation_client(call);
-    enum strongroom_code code = strongroom_range(client, invocation_word(call, 0), &call->stream,
-                                                 options, invocation_result(call));
+    struct strongroom *client = command_client(ctx);
+    enum strongroom_code code = strongroom_range(client, command_arg(ctx, 0), &ctx->stream,
+                                                 options, command_result(ctx));
     while (code == STRONGROOM_OK && left > 0 && !ferror(stdout)) {
-        code = strongroom_next(call->stream, NULL, invocation_result(call));
-        size_t count = call->result->record_count < left ? call->result->record_count : left;
-        records_print(&table, call->result->records, count,
+        code = strongroom_next(ctx->stream, NULL, command_result(ctx));
+        size_t count = ctx->result->record_count < left ? ctx->result->record_count : left;
+        records_print(&table, ctx->result->records, count,
                       !(options->flags & STRONGROOM_KEYS_ONLY));
         left -= count;
     }
     output_table_close(&table);
-    return code == STRONGROOM_OK || code == STRONGROOM_END ? EXIT_DONE : invocation_fail(call);
+    return code == STRONGROOM_OK || code == STRONGROOM_END ? EXIT_DONE : command_fail(ctx);
 }
 
 int command_range(int argc, char **argv)
 {
     static const struct action actions[] = {
         {NULL, 0, 1, "from-key end limit keys-only count revision stale", list_records}, {0}};
-    return invocation_run(argc, argv, print_range_help, actions);
+    return command_run(argc, argv, print_range_help, actions);
 }

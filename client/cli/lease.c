@@ -37,16 +37,16 @@ typedef enum strongroom_code lease_call(struct strongroom *client, int64_t lease
                                         const struct strongroom_result **ret);
 
 /* Call @function for the lease that the command line names. Returns the exit code. */
-static int call_for_lease(struct invocation *call, lease_call *function)
+static int call_for_lease(struct command_context *ctx, lease_call *function)
 {
     int64_t lease = 0;
-    if (!text_to_lease(call->words[0], &lease)) {
-        return output_failure(call->command, EXIT_USAGE, NULL, "ID is not a hexadecimal id");
+    if (!text_to_lease(ctx->args[0], &lease)) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "ID is not a hexadecimal id");
     }
-    struct strongroom *client = invocation_client(call);
-    return function(client, lease, &call->options, invocation_result(call)) == STRONGROOM_OK
+    struct strongroom *client = command_client(ctx);
+    return function(client, lease, &ctx->options, command_result(ctx)) == STRONGROOM_OK
                ? EXIT_DONE
-               : invocation_fail(call);
+               : command_fail(ctx);
 }
 
 static json_t *lease_json(const struct strongroom_result *result)
@@ -55,53 +55,53 @@ static json_t *lease_json(const struct strongroom_result *result)
                      (json_int_t)result->ttl_seconds);
 }
 
-static int grant_lease(struct invocation *call)
+static int grant_lease(struct command_context *ctx)
 {
     int64_t seconds = 0;
-    if (!text_to_seconds(call->words[0], INT64_MAX, &seconds)) {
-        return output_failure(call->command, EXIT_USAGE, NULL,
+    if (!text_to_seconds(ctx->args[0], INT64_MAX, &seconds)) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "DURATION is not a number of seconds, or a number with m, h, or d");
     }
-    struct strongroom *client = invocation_client(call);
-    call->options.flags = STRONGROOM_NO_RENEWAL;
+    struct strongroom *client = command_client(ctx);
+    ctx->options.flags = STRONGROOM_NO_RENEWAL;
     enum strongroom_code code =
-        strongroom_lease_grant(client, seconds, &call->options, invocation_result(call));
+        strongroom_lease_grant(client, seconds, &ctx->options, command_result(ctx));
     if (code == STRONGROOM_OUTCOME_UNKNOWN) {
-        return output_failed_call(call->command, call->result,
+        return output_failed_call(ctx->command, ctx->result,
                                   "run it again: a lease that nobody uses expires");
     }
     if (code != STRONGROOM_OK) {
-        return invocation_fail(call);
+        return command_fail(ctx);
     }
-    output_result(lease_json(call->result), "%" PRIx64 "\n", (uint64_t)call->result->lease);
+    output_result(lease_json(ctx->result), "%" PRIx64 "\n", (uint64_t)ctx->result->lease);
     return EXIT_DONE;
 }
 
-static int renew_lease(struct invocation *call)
+static int renew_lease(struct command_context *ctx)
 {
-    int code = call_for_lease(call, strongroom_lease_renew);
+    int code = call_for_lease(ctx, strongroom_lease_renew);
     if (code == EXIT_DONE) {
-        output_result(lease_json(call->result), "renewed for %" PRId64 " seconds\n",
-                      call->result->ttl_seconds);
+        output_result(lease_json(ctx->result), "renewed for %" PRId64 " seconds\n",
+                      ctx->result->ttl_seconds);
     }
     return code;
 }
 
-static int keep_lease_alive(struct invocation *call)
+static int keep_lease_alive(struct command_context *ctx)
 {
-    int code = renew_lease(call);
+    int code = renew_lease(ctx);
     (void)fflush(stdout);
-    call->options.timeout_ms = STRONGROOM_FOREVER;
-    return code == EXIT_DONE ? call_for_lease(call, strongroom_lease_wait) : code;
+    ctx->options.timeout_ms = STRONGROOM_FOREVER;
+    return code == EXIT_DONE ? call_for_lease(ctx, strongroom_lease_wait) : code;
 }
 
-static int get_lease(struct invocation *call)
+static int get_lease(struct command_context *ctx)
 {
-    int code = call_for_lease(call, strongroom_lease_info);
+    int code = call_for_lease(ctx, strongroom_lease_info);
     if (code != EXIT_DONE) {
         return code;
     }
-    const struct strongroom_result *result = call->result;
+    const struct strongroom_result *result = ctx->result;
     json_t *records = json_array();
     output_result(NULL, "%" PRId64 " of %" PRId64 " seconds are left\n", result->ttl_seconds,
                   result->number);
@@ -114,27 +114,27 @@ static int get_lease(struct invocation *call)
             putchar('\n');
         }
     }
-    output_result(json_pack("{ss sI sI so}", "lease", call->words[0], "ttl_seconds",
+    output_result(json_pack("{ss sI sI so}", "lease", ctx->args[0], "ttl_seconds",
                             (json_int_t)result->ttl_seconds, "granted_seconds",
                             (json_int_t)result->number, "records", records),
                   "");
     return EXIT_DONE;
 }
 
-static int revoke_lease(struct invocation *call)
+static int revoke_lease(struct command_context *ctx)
 {
-    int code = call_for_lease(call, strongroom_lease_revoke);
+    int code = call_for_lease(ctx, strongroom_lease_revoke);
     if (code == EXIT_DONE) {
-        output_result(json_pack("{ss}", "revoked", call->words[0]), "revoked %s\n", call->words[0]);
+        output_result(json_pack("{ss}", "revoked", ctx->args[0]), "revoked %s\n", ctx->args[0]);
     }
     return code;
 }
 
-static int list_leases(struct invocation *call)
+static int list_leases(struct command_context *ctx)
 {
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     const Etcdserverpb__LeaseLeasesResponse *response =
-        invocation_ask(call, "/etcdserverpb.Lease/LeaseLeases", REMOTE_READ, &request.base,
+        command_call(ctx, "/etcdserverpb.Lease/LeaseLeases", REMOTE_READ, &request.base,
                        &etcdserverpb__lease_leases_response__descriptor);
     for (size_t i = 0; i < response->n_leases; i++) {
         uint64_t id = (uint64_t)response->leases[i]->id;
@@ -152,5 +152,5 @@ int command_lease(int argc, char **argv)
                                             {"revoke", 1, 1, "repeat", revoke_lease},
                                             {"list", 0, 0, "", list_leases},
                                             {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

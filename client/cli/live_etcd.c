@@ -50,20 +50,20 @@ static bool read_revision(struct fetch *fetch, int64_t *ret)
     return has_succeeded(fetch, result);
 }
 
-static bool take_piece(struct fetch *fetch, struct strongroom_bytes message)
+static bool write_chunk(struct fetch *fetch, struct strongroom_bytes message)
 {
     sr_arena_reset(&fetch->arena);
-    const Etcdserverpb__SnapshotResponse *piece =
+    const Etcdserverpb__SnapshotResponse *chunk =
         (const void *)sr_message_unpack(&etcdserverpb__snapshot_response__descriptor, &fetch->arena,
                                         (const uint8_t *)message.data, message.size, &fetch->err);
-    if (piece == NULL) {
+    if (chunk == NULL) {
         return false;
     }
-    int failure = sr_file_pwrite(fetch->fd, piece->blob.data, piece->blob.len, fetch->size);
+    int failure = sr_file_pwrite(fetch->fd, chunk->blob.data, chunk->blob.len, fetch->size);
     if (failure != 0) {
         (void)sr_err_errno(&fetch->err, SR_IO, -failure, "keep the snapshot in memory");
     }
-    fetch->size += piece->blob.len;
+    fetch->size += chunk->blob.len;
     return failure == 0;
 }
 
@@ -83,7 +83,7 @@ static bool fetch_snapshot(struct fetch *fetch)
     while (has_more) {
         strongroom_result_free(result);
         has_more = strongroom_next(stream, &options, &result) == STRONGROOM_OK &&
-                   take_piece(fetch, result->packed);
+                   write_chunk(fetch, result->packed);
     }
     strongroom_stream_close(stream);
     return has_succeeded(fetch, result);
@@ -107,11 +107,11 @@ static int fetch_from(const struct sr_remote *etcd, const char *endpoint, const 
     const struct strongroom_result *opened = NULL;
     (void)strongroom_open(&config, &fetch.client, &opened);
     sr_arena_init(&fetch.arena, RESPONSE_BYTES_MAX);
-    bool is_whole = has_succeeded(&fetch, opened) && read_revision(&fetch, ret_revision) &&
+    bool is_complete = has_succeeded(&fetch, opened) && read_revision(&fetch, ret_revision) &&
                     fetch_snapshot(&fetch) && read_revision(&fetch, ret_revision);
     strongroom_close(fetch.client);
     sr_arena_close(&fetch.arena);
-    if (is_whole) {
+    if (is_complete) {
         return fetch.fd;
     }
     fprintf(stderr, "strongroom import: %s: %s\n", url, fetch.err.text);

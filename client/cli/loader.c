@@ -9,15 +9,15 @@
 
 #define BATCH_BYTES_MAX ((size_t)512 * 1024)
 
-void loader_open(struct loader *loader, struct invocation *call, int64_t total)
+void loader_open(struct loader *loader, struct command_context *ctx, int64_t total)
 {
-    invocation_client(call);
-    *loader = (struct loader){.call = call,
+    command_client(ctx);
+    *loader = (struct loader){.ctx = ctx,
                               .progress = {.verb = "imported", .total = total},
                               .txn = strongroom_txn_new()};
 }
 
-static void take_result(struct loader *loader, const struct strongroom_result *result, size_t count)
+static void handle_result(struct loader *loader, const struct strongroom_result *result, size_t count)
 {
     if (loader->exit_code != EXIT_DONE) {
         return;
@@ -26,51 +26,51 @@ static void take_result(struct loader *loader, const struct strongroom_result *r
         progress_add(&loader->progress, (int64_t)count);
         return;
     }
-    char advice[320];
-    snprintf(advice, sizeof(advice),
+    char hint[320];
+    snprintf(hint, sizeof(hint),
              "%s. Some records may be written: then import all of them again",
              result->code == STRONGROOM_OUTCOME_UNKNOWN ? "look at `strongroom status`"
-                                                        : sr_remote_advice(result));
+                                                        : sr_remote_hint(result));
     progress_clear();
-    loader->exit_code = output_failed_call(loader->call->command, result, advice);
+    loader->exit_code = output_failed_call(loader->ctx->command, result, hint);
 }
 
 static void on_committed(void *arg, const struct strongroom_result *result)
 {
     struct loader_batch *batch = arg;
-    take_result(batch->loader, result, batch->count);
-    batch->loader->under_way--;
+    handle_result(batch->loader, result, batch->count);
+    batch->loader->in_flight--;
     batch->count = 0;
 }
 
 void loader_flush(struct loader *loader)
 {
-    struct invocation *call = loader->call;
+    struct command_context *ctx = loader->ctx;
     struct loader_batch *batch = &loader->batches[loader->filling];
     struct strongroom_options options = {.done = on_committed, .arg = batch};
     if (batch->count == 0 || loader->exit_code != EXIT_DONE) {
         return;
     }
     batch->loader = loader;
-    loader->under_way++;
-    if (strongroom_commit(call->client, loader->txn, &options, invocation_result(call)) !=
+    loader->in_flight++;
+    if (strongroom_commit(ctx->client, loader->txn, &options, command_result(ctx)) !=
         STRONGROOM_OK) {
-        on_committed(batch, call->result);
+        on_committed(batch, ctx->result);
     }
-    strongroom_dispatch(call->client);
+    strongroom_dispatch(ctx->client);
     strongroom_txn_reset(loader->txn);
     loader->txn_bytes = 0;
     loader->filling = (loader->filling + 1) % LOADER_BATCHES;
     while (loader->batches[loader->filling].count > 0) {
-        invocation_poll(call, -1, -1);
+        command_poll(ctx, -1, -1);
     }
 }
 
 static void drain_ring(struct loader *loader)
 {
     loader_flush(loader);
-    while (loader->under_way > 0) {
-        invocation_poll(loader->call, -1, -1);
+    while (loader->in_flight > 0) {
+        command_poll(loader->ctx, -1, -1);
     }
 }
 
@@ -101,9 +101,9 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
         return;
     }
     if (size > BATCH_BYTES_MAX) { /* the largest records do not fit into a transaction */
-        (void)strongroom_put(loader->call->client, key, value, NULL,
-                             invocation_result(loader->call));
-        take_result(loader, loader->call->result, 1);
+        (void)strongroom_put(loader->ctx->client, key, value, NULL,
+                             command_result(loader->ctx));
+        handle_result(loader, loader->ctx->result, 1);
         return;
     }
     struct loader_batch *batch = &loader->batches[loader->filling];

@@ -19,18 +19,18 @@ struct loader_batch {
 };
 
 struct loader {
-    struct invocation *call;
+    struct command_context *ctx;
     struct progress progress; /* counts what the cluster has acknowledged */
     int exit_code;            /* of the first failure, which has been told */
     struct loader_batch batches[LOADER_BATCHES];
     size_t filling; /* the batch that is being built */
     struct strongroom_txn *txn;
     size_t txn_bytes;
-    size_t under_way;
+    size_t in_flight;
 };
 
 /* Connect, and get ready for @total records; 0 if that is not known. */
-void loader_open(struct loader *loader, struct invocation *call, int64_t total);
+void loader_open(struct loader *loader, struct command_context *ctx, int64_t total);
 /* Add a record, which is copied. This waits while all batches are under way. */
 void loader_put(struct loader *loader, struct strongroom_bytes key, struct strongroom_bytes value);
 /* Send the batch that is being built, although it is not full. */

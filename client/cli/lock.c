@@ -46,14 +46,14 @@ static void print_help(void)
 }
 
 struct holder {
-    struct invocation *call;
+    struct command_context *ctx;
     int signal_fd;
-    sigset_t blocked_before;
+    sigset_t saved_mask;
     struct strongroom_lock lock;
     struct supervisor supervisor;
     bool is_waiting;
     int exit_code; /* of the wait, or WAIT_AGAIN */
-    bool is_taken_away;
+    bool is_lost;
     int64_t unwatched_ms; /* since when a deletion of the key would go unnoticed; 0: it would not */
     int64_t rewatch_ms;   /* when to start the watch again; 0: it is running or starting */
 };
@@ -61,10 +61,10 @@ struct holder {
 #define WAIT_AGAIN (-1) /* the lease expired before the job was started */
 
 /* Let the client work for a moment. Returns a signal that asks us to end, or 0. */
-static int take_turn(struct holder *holder)
+static int poll_once(struct holder *holder)
 {
     struct signalfd_siginfo info;
-    if (!invocation_poll(holder->call, holder->signal_fd, TICK_MS) ||
+    if (!command_poll(holder->ctx, holder->signal_fd, TICK_MS) ||
         read(holder->signal_fd, &info, sizeof(info)) != sizeof(info) || info.ssi_signo == SIGCHLD) {
         return 0;
     }
@@ -79,7 +79,7 @@ static int take_turn(struct holder *holder)
 static void on_acquired(void *arg, const struct strongroom_result *result)
 {
     struct holder *holder = arg;
-    const struct invocation *call = holder->call;
+    const struct command_context *ctx = holder->ctx;
     if (!holder->is_waiting) {
         return;
     }
@@ -88,38 +88,38 @@ static void on_acquired(void *arg, const struct strongroom_result *result)
         holder->lock = *result->lock;
     } else if (result->code == STRONGROOM_EXPIRED) {
         holder->exit_code = WAIT_AGAIN;
-    } else if (result->count > 0 && (call->options.flags & STRONGROOM_TRY)) {
+    } else if (result->count > 0 && (ctx->options.flags & STRONGROOM_TRY)) {
         holder->exit_code =
-            output_failure(call->command, EXIT_CONFLICT, "leave out --try to wait for it",
+            output_failure(ctx->command, EXIT_CONFLICT, "leave out --try to wait for it",
                            "somebody holds the lock");
     } else if (result->count > 0) {
         holder->exit_code =
-            output_failure(call->command, EXIT_CONFLICT, "wait for longer, with --for",
+            output_failure(ctx->command, EXIT_CONFLICT, "wait for longer, with --for",
                            "we did not get the lock in time");
     } else {
-        holder->exit_code = output_failed_call(call->command, result, sr_remote_advice(result));
+        holder->exit_code = output_failed_call(ctx->command, result, sr_remote_hint(result));
     }
 }
 
 /* @timeout_ms: as in struct strongroom_options. */
 static int wait_for_lock(struct holder *holder, uint32_t timeout_ms)
 {
-    struct invocation *call = holder->call;
+    struct command_context *ctx = holder->ctx;
     struct strongroom_options options = {
-        .timeout_ms = timeout_ms, .flags = call->options.flags, .done = on_acquired, .arg = holder};
+        .timeout_ms = timeout_ms, .flags = ctx->options.flags, .done = on_acquired, .arg = holder};
     holder->exit_code = EXIT_DONE;
-    if (strongroom_acquire(call->client, invocation_word(call, 0), call->ttl_seconds, &options,
-                           invocation_result(call)) != STRONGROOM_OK) {
-        return invocation_fail(call);
+    if (strongroom_acquire(ctx->client, command_arg(ctx, 0), ctx->ttl_seconds, &options,
+                           command_result(ctx)) != STRONGROOM_OK) {
+        return command_fail(ctx);
     }
     holder->is_waiting = true;
-    for (uint64_t turn = 0; holder->is_waiting; turn++) {
-        int number = take_turn(holder);
+    for (uint64_t iteration = 0; holder->is_waiting; iteration++) {
+        int number = poll_once(holder);
         if (number != 0) {
             holder->is_waiting = false;
             return 128 + number;
         }
-        if (turn == 1000 / TICK_MS && holder->is_waiting && isatty(STDERR_FILENO)) {
+        if (iteration == 1000 / TICK_MS && holder->is_waiting && isatty(STDERR_FILENO)) {
             fputs("waiting for the lock\n", stderr);
         }
     }
@@ -133,7 +133,7 @@ static struct strongroom_bytes key_of(const struct holder *holder)
     return (struct strongroom_bytes){holder->lock.key, holder->lock.key_size};
 }
 
-static void watch_later(struct holder *holder)
+static void schedule_rewatch(struct holder *holder)
 {
     int64_t now_ms = supervisor_now_ms();
     holder->unwatched_ms = holder->unwatched_ms != 0 ? holder->unwatched_ms : now_ms;
@@ -146,42 +146,42 @@ static void on_change(void *arg, const struct strongroom_result *result)
     struct strongroom_options options = {
         .timeout_ms = STRONGROOM_FOREVER, .done = on_change, .arg = holder};
     for (size_t i = 0; i < result->event_count; i++) {
-        holder->is_taken_away |= result->events[i].is_delete;
+        holder->is_lost |= result->events[i].is_delete;
     }
-    if (result->code == STRONGROOM_OK && holder->call->stream != NULL &&
-        strongroom_next(holder->call->stream, &options, NULL) == STRONGROOM_OK) {
+    if (result->code == STRONGROOM_OK && holder->ctx->stream != NULL &&
+        strongroom_next(holder->ctx->stream, &options, NULL) == STRONGROOM_OK) {
         holder->unwatched_ms = 0;
     } else {
-        watch_later(holder);
+        schedule_rewatch(holder);
     }
 }
 
 static void on_read(void *arg, const struct strongroom_result *result)
 {
     struct holder *holder = arg;
-    struct invocation *call = holder->call;
+    struct command_context *ctx = holder->ctx;
     struct strongroom_options options = {
         .revision = result->revision + 1, .done = on_change, .arg = holder};
-    holder->is_taken_away |= result->code == STRONGROOM_EXPIRED;
+    holder->is_lost |= result->code == STRONGROOM_EXPIRED;
     if (result->code != STRONGROOM_OK ||
-        strongroom_watch(call->client, key_of(holder), &call->stream, &options, NULL) !=
+        strongroom_watch(ctx->client, key_of(holder), &ctx->stream, &options, NULL) !=
             STRONGROOM_OK) {
-        watch_later(holder);
+        schedule_rewatch(holder);
     }
 }
 
 static void watch_if_due(struct holder *holder)
 {
-    struct invocation *call = holder->call;
+    struct command_context *ctx = holder->ctx;
     struct strongroom_options options = {.fence = &holder->lock, .done = on_read, .arg = holder};
     if (holder->rewatch_ms == 0 || supervisor_now_ms() < holder->rewatch_ms) {
         return;
     }
     holder->rewatch_ms = 0;
-    strongroom_stream_close(call->stream);
-    call->stream = NULL;
-    if (strongroom_get(call->client, key_of(holder), &options, NULL) != STRONGROOM_OK) {
-        watch_later(holder);
+    strongroom_stream_close(ctx->stream);
+    ctx->stream = NULL;
+    if (strongroom_get(ctx->client, key_of(holder), &options, NULL) != STRONGROOM_OK) {
+        schedule_rewatch(holder);
     }
 }
 
@@ -200,12 +200,12 @@ static void export_lock(const struct strongroom_lock *lock)
 
 static int64_t left_ms(const struct holder *holder)
 {
-    return strongroom_lease_left_ms(holder->call->client, holder->lock.lease);
+    return strongroom_lease_left_ms(holder->ctx->client, holder->lock.lease);
 }
 
 static int64_t ttl_ms(const struct holder *holder)
 {
-    return holder->call->ttl_seconds * 1000;
+    return holder->ctx->ttl_seconds * 1000;
 }
 
 /* When the supervisor kills the job. The clock is read first, so a pause only makes it earlier. */
@@ -216,83 +216,83 @@ static int64_t kill_deadline_ms(const struct holder *holder)
 }
 
 /* Why the job must not run. NULL: it may. */
-static const char *danger_of(const struct holder *holder)
+static const char *stop_reason(const struct holder *holder)
 {
-    if (holder->is_taken_away) {
+    if (holder->is_lost) {
         return "the lock is lost";
     }
     if (left_ms(holder) <= ttl_ms(holder) / 4 + TICK_MS) {
         return "the lock could not be renewed in time";
     }
-    bool is_blind = holder->unwatched_ms != 0 &&
+    bool is_unwatched = holder->unwatched_ms != 0 &&
                     supervisor_now_ms() - holder->unwatched_ms > ttl_ms(holder) * 3 / 4;
-    return is_blind ? "the lock could not be watched" : NULL;
+    return is_unwatched ? "the lock could not be watched" : NULL;
 }
 
-static void end_job(struct holder *holder)
+static void stop_child(struct holder *holder)
 {
-    struct job *process = &holder->supervisor.process;
-    int64_t began_ms = supervisor_now_ms();
-    if (job_reap(process)) {
-        job_signal(process, SIGTERM, process->pid);
+    struct child *process = &holder->supervisor.process;
+    int64_t started_ms = supervisor_now_ms();
+    if (child_reap(process)) {
+        child_signal(process, SIGTERM, process->pid);
     }
-    while (job_reap(process)) {
-        int64_t waited_ms = supervisor_now_ms() - began_ms;
+    while (child_reap(process)) {
+        int64_t waited_ms = supervisor_now_ms() - started_ms;
         if (waited_ms >= ttl_ms(holder) / 5 ||
-            waited_ms >= (holder->is_taken_away ? GRACE_LOST_MS : GRACE_MAX_MS)) {
-            job_signal(process, SIGKILL, 0);
+            waited_ms >= (holder->is_lost ? GRACE_LOST_MS : GRACE_MAX_MS)) {
+            child_signal(process, SIGKILL, 0);
         }
-        take_turn(holder);
+        poll_once(holder);
         supervisor_extend(&holder->supervisor, kill_deadline_ms(holder));
     }
 }
 
 /* A call about the lock is of no use after its lease has expired. */
-static struct strongroom_options within_lease(const struct holder *holder)
+static struct strongroom_options lease_bounded_options(const struct holder *holder)
 {
     int64_t left = left_ms(holder);
     return (struct strongroom_options){
-        .timeout_ms = left < holder->call->remote.timeout_ms ? (uint32_t)left + 1 : 0};
+        .timeout_ms = left < holder->ctx->remote.timeout_ms ? (uint32_t)left + 1 : 0};
 }
 
 /* Whether the key was deleted just now, before the watch could report it. */
-static bool is_gone(struct holder *holder)
+static bool is_key_deleted(struct holder *holder)
 {
-    struct strongroom_options options = within_lease(holder);
+    struct strongroom_options options = lease_bounded_options(holder);
     options.fence = &holder->lock;
-    return strongroom_get(holder->call->client, key_of(holder), &options, NULL) ==
+    return strongroom_get(holder->ctx->client, key_of(holder), &options, NULL) ==
            STRONGROOM_EXPIRED;
 }
 
-static int run_job(struct holder *holder)
+static int run_child(struct holder *holder)
 {
-    struct invocation *call = holder->call;
+    struct command_context *ctx = holder->ctx;
     struct supervisor *supervisor = &holder->supervisor;
     export_lock(&holder->lock);
-    if (!supervisor_start(supervisor, "strongroom lock", call->words + 1, &holder->blocked_before,
+    if (!supervisor_start(supervisor, "strongroom lock", ctx->args + 1, &holder->saved_mask,
                           kill_deadline_ms(holder))) {
-        return output_failure(call->command, EXIT_FAILED, "free memory or processes, and try again",
+        return output_failure(ctx->command, EXIT_FAILED, "free memory or processes, and try again",
                               "cannot start the command: %m");
     }
     holder->unwatched_ms = holder->rewatch_ms = supervisor_now_ms();
-    const char *danger = NULL;
+    const char *reason = NULL;
     int code = -1;
-    while (code < 0 && danger == NULL) {
+    while (code < 0 && reason == NULL) {
         watch_if_due(holder);
-        take_turn(holder);
+        poll_once(holder);
         supervisor_extend(supervisor, kill_deadline_ms(holder));
-        job_reap(&supervisor->process);
+        child_reap(&supervisor->process);
         code = supervisor_exit_code(supervisor);
-        danger = danger_of(holder);
+        reason = stop_reason(holder);
     }
-    end_job(holder);
-    const char *advice = "look at how far the command came, and run it again";
+    stop_child(holder);
+    const char *hint = "look at how far the command came, and run it again";
     if (code < 0 || supervisor_has_expired(supervisor)) {
-        return output_failure(call->command, EXIT_LOST, advice, "%s, so the command was ended",
-                              danger != NULL ? danger : "the lock could not be renewed in time");
+        return output_failure(ctx->command, EXIT_LOST, hint, "%s, so the command was ended",
+                              reason != NULL ? reason : "the lock could not be renewed in time");
     }
-    if (holder->is_taken_away || is_gone(holder)) {
-        return output_failure(call->command, EXIT_LOST, advice,
+    if (holder->is_lost || is_key_deleted(holder)) {
+        return output_failure(ctx->command, EXIT_LOST, hint,
                               "the lock is lost, and the command has exited with %d", code);
     }
     return code;
@@ -300,37 +300,37 @@ static int run_job(struct holder *holder)
 
 static void release(struct holder *holder)
 {
-    struct strongroom_options options = within_lease(holder);
+    struct strongroom_options options = lease_bounded_options(holder);
     if (left_ms(holder) > 0) {
-        (void)strongroom_release(holder->call->client, &holder->lock, &options, NULL);
+        (void)strongroom_release(holder->ctx->client, &holder->lock, &options, NULL);
     }
 }
 
 /* Wait for the lock. After an outage that outlasts the lease, enter the queue again. */
 static int acquire(struct holder *holder)
 {
-    const struct invocation *call = holder->call;
-    bool is_bounded = call->wait_seconds > 0 || (call->options.flags & STRONGROOM_TRY) != 0;
-    int64_t limit_ms = call->wait_seconds > 0 ? call->wait_seconds * 1000 : call->remote.timeout_ms;
+    const struct command_context *ctx = holder->ctx;
+    bool is_bounded = ctx->wait_seconds > 0 || (ctx->options.flags & STRONGROOM_TRY) != 0;
+    int64_t limit_ms = ctx->wait_seconds > 0 ? ctx->wait_seconds * 1000 : ctx->remote.timeout_ms;
     int64_t deadline_ms = supervisor_now_ms() + limit_ms;
     for (; !is_bounded || limit_ms > 0; limit_ms = deadline_ms - supervisor_now_ms()) {
         int code = wait_for_lock(holder, is_bounded ? (uint32_t)limit_ms : STRONGROOM_FOREVER);
-        if (code != WAIT_AGAIN && (code != EXIT_DONE || danger_of(holder) == NULL)) {
+        if (code != WAIT_AGAIN && (code != EXIT_DONE || stop_reason(holder) == NULL)) {
             return code;
         }
         release(holder);
     }
-    return output_failure(call->command, EXIT_FAILED, "check `strongroom status`, and try again",
+    return output_failure(ctx->command, EXIT_FAILED, "check `strongroom status`, and try again",
                           "the lease could not be renewed while waiting for the lock");
 }
 
-static int hold_lock(struct invocation *call)
+static int hold_lock(struct command_context *ctx)
 {
     static const int numbers[] = {SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
     static struct holder holder; /* completions run until the client is closed */
-    holder.call = call;
-    call->ttl_seconds = call->ttl_seconds > 0 ? call->ttl_seconds : DEFAULT_TTL_SECONDS;
-    invocation_client(call);
+    holder.ctx = ctx;
+    ctx->ttl_seconds = ctx->ttl_seconds > 0 ? ctx->ttl_seconds : DEFAULT_TTL_SECONDS;
+    command_client(ctx);
     sigset_t signals;
     sigemptyset(&signals);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
@@ -341,11 +341,11 @@ static int hold_lock(struct invocation *call)
     }
     holder.signal_fd = signalfd(-1, &signals, SFD_CLOEXEC);
     if (holder.signal_fd < 0) {
-        return output_failure(call->command, EXIT_FAILED, "raise `ulimit -n`", "signalfd: %m");
+        return output_failure(ctx->command, EXIT_FAILED, "raise `ulimit -n`", "signalfd: %m");
     }
-    sigprocmask(SIG_BLOCK, &signals, &holder.blocked_before);
+    sigprocmask(SIG_BLOCK, &signals, &holder.saved_mask);
     int code = acquire(&holder);
-    code = code == EXIT_DONE ? run_job(&holder) : code;
+    code = code == EXIT_DONE ? run_child(&holder) : code;
     release(&holder);
     close(holder.signal_fd);
     return code;
@@ -354,5 +354,5 @@ static int hold_lock(struct invocation *call)
 int command_lock(int argc, char **argv)
 {
     static const struct action actions[] = {{NULL, 2, INT_MAX, "ttl try for", hold_lock}, {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -44,30 +44,30 @@ static void put_line(FILE *out, const char *text, bool is_syntax)
     fputs("\\fR\n", out);
 }
 
-static const char *section_of(const struct help_part *part)
+static const char *section_of(const struct help_section *item)
 {
-    if (part->kind == HELP_USAGE) {
+    if (item->kind == HELP_USAGE) {
         return "SYNOPSIS";
     }
-    return *part->term == '-'                    ? "OPTIONS"
-           : isdigit((unsigned char)*part->term) ? "EXIT STATUS"
+    return *item->term == '-'                    ? "OPTIONS"
+           : isdigit((unsigned char)*item->term) ? "EXIT STATUS"
                                                  : "DESCRIPTION";
 }
 
-static void put_part(FILE *out, const struct help_part *part, bool continues_term)
+static void put_item(FILE *out, const struct help_section *item, bool continues_term)
 {
     static const char *const before[] = {[HELP_USAGE] = ".in +4n\n.ti -4n\n",
                                          [HELP_TEXT] = ".PP\n",
                                          [HELP_EXAMPLE] = ".IP \"\" 4\n",
                                          [HELP_ENTRY] = ".TP 7\n"};
-    fputs(continues_term ? ".TQ\n" : before[part->kind], out);
-    if (part->kind == HELP_ENTRY) {
-        put_line(out, part->term, true);
+    fputs(continues_term ? ".TQ\n" : before[item->kind], out);
+    if (item->kind == HELP_ENTRY) {
+        put_line(out, item->term, true);
     }
-    if (*part->text != 0) {
-        put_line(out, part->text, part->kind == HELP_USAGE);
+    if (*item->text != 0) {
+        put_line(out, item->text, item->kind == HELP_USAGE);
     }
-    fputs(part->kind == HELP_USAGE ? ".in\n" : "", out);
+    fputs(item->kind == HELP_USAGE ? ".in\n" : "", out);
 }
 
 static void put_page(FILE *out, const char *name, const struct command *command,
@@ -81,16 +81,16 @@ static void put_page(FILE *out, const char *name, const struct command *command,
                             : "read and write records, and look after a cluster");
     const char *section = "";
     for (size_t i = 0; i < help->count; i++) {
-        const struct help_part *part = &help->parts[i];
+        const struct help_section *item = &help->sections[i];
         /* Text keeps its place among the options. A line that ends in a colon belongs to the next.
          */
-        bool is_heading = part->kind == HELP_TEXT && i + 1 < help->count &&
-                          part->text[strlen(part->text) - 1] == ':';
-        const char *wanted = section_of(part + is_heading);
+        bool is_heading = item->kind == HELP_TEXT && i + 1 < help->count &&
+                          item->text[strlen(item->text) - 1] == ':';
+        const char *wanted = section_of(item + is_heading);
         if (strcmp(section, wanted) != 0 && strcmp(section, "OPTIONS") != 0) {
             fprintf(out, ".SH %s\n", section = wanted);
         }
-        put_part(out, part, i > 0 && part->kind == HELP_ENTRY && *part[-1].text == 0);
+        put_item(out, item, i > 0 && item->kind == HELP_ENTRY && *item[-1].text == 0);
     }
     fputs(command != NULL ? ".SH SEE ALSO\n.BR strongroom (1)\n" : ".SH SEE ALSO\n", out);
     for (const struct command *other = commands; command == NULL && other->name != NULL; other++) {
@@ -98,16 +98,16 @@ static void put_page(FILE *out, const char *name, const struct command *command,
     }
 }
 
-static int write_page(const struct invocation *call, const struct command *command)
+static int write_page(const struct command_context *ctx, const struct command *command)
 {
     char name[64];
     char path[PATH_MAX];
     snprintf(name, sizeof(name), "strongroom%s%s", command != NULL ? "-" : "",
              command != NULL ? command->name : "");
-    snprintf(path, sizeof(path), "%s/%s.1", call->words[0], name);
+    snprintf(path, sizeof(path), "%s/%s.1", ctx->args[0], name);
     struct help *help = help_read(command);
     if (help == NULL) {
-        return output_failure(call->command, EXIT_FAILED, "run it with --help", "%s has no help",
+        return output_failure(ctx->command, EXIT_FAILED, "run it with --help", "%s has no help",
                               name);
     }
     FILE *out = fopen(path, "we");
@@ -117,18 +117,18 @@ static int write_page(const struct invocation *call, const struct command *comma
     sr_free(help);
     return out != NULL && fclose(out) == 0
                ? EXIT_DONE
-               : output_failure(call->command, EXIT_FAILED, "name a directory that you can write",
+               : output_failure(ctx->command, EXIT_FAILED, "name a directory that you can write",
                                 "%s: %m", path);
 }
 
-static int write_pages(struct invocation *call)
+static int write_pages(struct command_context *ctx)
 {
     umask(callers_umask);
-    (void)mkdir(call->words[0], 0777);
-    int code = write_page(call, NULL);
+    (void)mkdir(ctx->args[0], 0777);
+    int code = write_page(ctx, NULL);
     for (const struct command *command = commands; code == EXIT_DONE && command->name != NULL;
          command++) {
-        code = write_page(call, command);
+        code = write_page(ctx, command);
     }
     return code;
 }
@@ -136,5 +136,5 @@ static int write_pages(struct invocation *call)
 int command_manual(int argc, char **argv)
 {
     static const struct action actions[] = {{NULL, 1, 1, "", write_pages}, {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

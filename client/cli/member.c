@@ -64,7 +64,7 @@ static int report_failure(const struct arguments *arguments, const struct sr_err
     return sr_remote_fail(&arguments->remote, err);
 }
 
-static int report_misuse(const struct arguments *arguments, const char *what)
+static int usage_error(const struct arguments *arguments, const char *what)
 {
     return output_failure(arguments->remote.command, EXIT_USAGE, NULL, "%s", what);
 }
@@ -122,7 +122,7 @@ static int check_token_file(const struct arguments *arguments, struct sr_err *er
     return sr_newfile_write(arguments->token_file, 0600, nothing, 0, err);
 }
 
-static int keep_token(const struct arguments *arguments, const char *token, struct sr_err *err)
+static int save_token(const struct arguments *arguments, const char *token, struct sr_err *err)
 {
     if (arguments->token_file == NULL) {
         output_result(NULL, "token  %s\n", token);
@@ -143,7 +143,7 @@ static int add_member(struct arguments *arguments)
 {
     struct sr_err err = {0};
     if (arguments->zone == NULL || arguments->peer_address == NULL) {
-        return report_misuse(arguments, "--zone and --peer-address are required");
+        return usage_error(arguments, "--zone and --peer-address are required");
     }
     if (check_token_file(arguments, &err) != SR_OK) {
         return report_failure(arguments, &err);
@@ -181,7 +181,7 @@ static int add_member(struct arguments *arguments)
     }
     output_result(added, "added  %s (%" PRIx64 "), zone %s, %s\n", response->member->name,
                   response->member->id, response->member->zone, response->member->peer_address);
-    if (keep_token(arguments, response->token, &err) != SR_OK) {
+    if (save_token(arguments, response->token, &err) != SR_OK) {
         return report_failure(arguments, &err);
     }
     if (!arguments->learner) {
@@ -195,7 +195,7 @@ static int add_member(struct arguments *arguments)
 static const Member *fetch_member(struct arguments *arguments, struct sr_err *err)
 {
     const Members *members = members_fetch(&arguments->remote, err);
-    return members == NULL ? NULL : members_need(members, arguments->member, err);
+    return members == NULL ? NULL : members_require(members, arguments->member, err);
 }
 
 static int call_change(struct arguments *arguments, const char *method,
@@ -216,11 +216,11 @@ static int remove_member(struct arguments *arguments)
 {
     struct sr_err err = {0};
     const Members *members = members_fetch(&arguments->remote, &err);
-    const Member *member = members == NULL ? NULL : members_need(members, arguments->member, &err);
+    const Member *member = members == NULL ? NULL : members_require(members, arguments->member, &err);
     if (member == NULL) {
         return report_failure(arguments, &err);
     }
-    members_avoid(&arguments->remote, members, member);
+    members_exclude_endpoint(&arguments->remote, members, member);
     return members_remove(&arguments->remote, member, arguments->force, &err) == SR_OK
                ? EXIT_DONE
                : report_failure(arguments, &err);
@@ -230,7 +230,7 @@ static int update_member(struct arguments *arguments)
 {
     struct sr_err err = {0};
     if (arguments->peer_address == NULL) {
-        return report_misuse(arguments, "--peer-address is required");
+        return usage_error(arguments, "--peer-address is required");
     }
     const Member *member = fetch_member(arguments, &err);
     if (member == NULL) {
@@ -283,7 +283,7 @@ static const struct subcommand {
 };
 
 /* EXIT_USAGE when the value is wrong, which is told on standard error. */
-static int take_option(struct arguments *arguments, int option, char *value)
+static int parse_option(struct arguments *arguments, int option, char *value)
 {
     switch (option) {
     case 'z':
@@ -294,7 +294,7 @@ static int take_option(struct arguments *arguments, int option, char *value)
         return EXIT_DONE;
     case 'u':
         if (arguments->client_url_count == CLIENT_URLS_MAX) {
-            return report_misuse(arguments, "too many --client-url");
+            return usage_error(arguments, "too many --client-url");
         }
         arguments->client_urls[arguments->client_url_count++] = value;
         return EXIT_DONE;
@@ -328,17 +328,17 @@ static int parse_options(int argc, char **argv, const struct subcommand *subcomm
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         int code = sr_remote_option(&arguments->remote, option, optarg);
         if (code == -1 && option != '?' && strchr(subcommand->options, option) == NULL) {
-            return report_misuse(arguments, "it does not take this option");
+            return usage_error(arguments, "it does not take this option");
         }
         if (code == -1) {
-            code = take_option(arguments, option, optarg);
+            code = parse_option(arguments, option, optarg);
         }
         if (code != EXIT_DONE) {
             return code;
         }
     }
     if (argc - optind != (subcommand->takes_member ? 1 : 0)) {
-        return report_misuse(arguments, subcommand->takes_member ? "name one member"
+        return usage_error(arguments, subcommand->takes_member ? "name one member"
                                                                  : "it takes no arguments");
     }
     arguments->member = subcommand->takes_member ? argv[optind] : NULL;

@@ -56,7 +56,7 @@ const Member *members_find(const Members *members, const char *name_or_id)
     return *end == 0 && errno == 0 && id != 0 ? members_by_id(members, id) : NULL;
 }
 
-const Member *members_need(const Members *members, const char *name_or_id, struct sr_err *err)
+const Member *members_require(const Members *members, const char *name_or_id, struct sr_err *err)
 {
     const Member *member = members_find(members, name_or_id);
     if (member != NULL) {
@@ -71,7 +71,7 @@ const Member *members_need(const Members *members, const char *name_or_id, struc
     return NULL;
 }
 
-static bool is_of(const Member *member, const char *url)
+static bool has_client_url(const Member *member, const char *url)
 {
     for (size_t i = 0; i < member->n_client_urls; i++) {
         if (strcmp(member->client_urls[i], url) == 0) {
@@ -81,12 +81,12 @@ static bool is_of(const Member *member, const char *url)
     return false;
 }
 
-void members_avoid(struct sr_remote *remote, const Members *members, const Member *member)
+void members_exclude_endpoint(struct sr_remote *remote, const Members *members, const Member *member)
 {
     char *urls[SR_ENDPOINTS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < remote->endpoint_count; i++) {
-        if (!is_of(member, remote->endpoints[i])) {
+        if (!has_client_url(member, remote->endpoints[i])) {
             urls[count++] = sr_strdup(remote->endpoints[i]);
         }
     }

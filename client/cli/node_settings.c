@@ -49,7 +49,7 @@ static void guess_from_peers(void)
     }
 }
 
-static void take_endpoints(struct sr_remote *remote)
+static void load_endpoints(struct sr_remote *remote)
 {
     struct sr_err ignored = {0};
     Strongroom__JoinReply *joined = NULL;
@@ -58,14 +58,14 @@ static void take_endpoints(struct sr_remote *remote)
     }
     add_members(false);
     if (sr_joined_read(config->data_dir, &joined, &ignored) == SR_OK) {
-        if (sr_joined_take(config, joined, &ignored) == SR_OK) {
+        if (sr_joined_apply(config, joined, &ignored) == SR_OK) {
             add_members(false);
         }
         strongroom__join_reply__free_unpacked(joined, NULL);
     }
-    remote->is_guessed =
+    remote->endpoints_guessed =
         remote->is_node_lost && endpoint_count == 0 && config->cluster.join != NULL;
-    if (remote->is_guessed) {
+    if (remote->endpoints_guessed) {
         guess_from_peers();
     }
     if (endpoint_count > 0) {
@@ -79,7 +79,7 @@ static bool is_unset(const struct sr_remote *remote, enum setting setting)
     return remote->settings[setting] == NULL && getenv(setting_names[setting].variable) == NULL;
 }
 
-int node_settings_take(struct sr_remote *remote, struct sr_err *err)
+int node_settings_load(struct sr_remote *remote, struct sr_err *err)
 {
     if (remote->node_config == NULL || (remote->profile != NULL && *remote->profile != 0)) {
         return SR_OK;
@@ -97,7 +97,7 @@ int node_settings_take(struct sr_remote *remote, struct sr_err *err)
         remote->settings[SETTING_KEY] = config->client.tls.private_key;
     }
     if (is_unset(remote, SETTING_ENDPOINTS)) {
-        take_endpoints(remote);
+        load_endpoints(remote);
     }
     return is_unset(remote, SETTING_ENDPOINTS)
                ? sr_err_set(err, SR_INVALID, "%s names no member to ask: say --endpoints",

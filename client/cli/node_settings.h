@@ -10,6 +10,6 @@
 /* Unless it is NULL or a profile is named, take from remote->node_config the settings that neither
  * an option nor the environment names. Call it once: the texts live as long as the process. Fails
  * as sr_config_load does. */
-int node_settings_take(struct sr_remote *remote, struct sr_err *err);
+int node_settings_load(struct sr_remote *remote, struct sr_err *err);
 
 #endif

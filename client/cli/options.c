@@ -19,7 +19,7 @@ void suggestion_add(struct suggestion *suggestion, const char *prefix, const cha
     }
 }
 
-static void advise_on_option(const char *given, const struct option *options)
+static void print_option_hint(const char *given, const struct option *options)
 {
     char name[32];
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(given, "="), given);
@@ -49,7 +49,7 @@ int options_read(int argc, char **argv, const char *letters, const struct option
         }
     }
     if (option == '?') {
-        advise_on_option(argv[optind - 1], options);
+        print_option_hint(argv[optind - 1], options);
     }
     return option;
 }

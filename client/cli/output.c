@@ -51,17 +51,17 @@ bool output_is_terminal(void)
     return known == 1;
 }
 
-void output_colour(FILE *stream, enum output_colour colour)
+void output_color(FILE *stream, enum output_color color)
 {
     static const int codes[] = {
         [OUTPUT_BOLD] = 1, [OUTPUT_RED] = 31, [OUTPUT_GREEN] = 32, [OUTPUT_CYAN] = 36};
     if (stream == stdout ? !output_is_terminal() : !isatty(fileno(stream))) {
         return;
     }
-    const char *unwanted = getenv("NO_COLOR");
+    const char *no_color = getenv("NO_COLOR");
     const char *kind = getenv("TERM");
-    if ((unwanted == NULL || *unwanted == 0) && kind != NULL && strcmp(kind, "dumb") != 0) {
-        fprintf(stream, "\033[%dm", codes[colour]);
+    if ((no_color == NULL || *no_color == 0) && kind != NULL && strcmp(kind, "dumb") != 0) {
+        fprintf(stream, "\033[%dm", codes[color]);
     }
 }
 
@@ -127,10 +127,10 @@ void output_table_close(struct output_table *table)
         size_t column = i % table->columns;
         sr_buf_append_u8(&cell->text, 0);
         if (i < table->columns || column == 0) {
-            output_colour(stdout, i < table->columns ? OUTPUT_BOLD : OUTPUT_CYAN);
+            output_color(stdout, i < table->columns ? OUTPUT_BOLD : OUTPUT_CYAN);
         }
         fputs((const char *)cell->text.data, stdout);
-        output_colour(stdout, OUTPUT_PLAIN);
+        output_color(stdout, OUTPUT_PLAIN);
         if (column + 1 == table->columns) {
             putchar('\n');
         } else {
@@ -161,8 +161,8 @@ void output_json_put(struct sr_json *json)
 void output_object_to(FILE *out, json_t *object)
 {
     /* Beyond ASCII there are control characters, too. */
-    bool is_shown = out == stderr || (out == stdout && output_is_terminal());
-    json_dumpf(object, out, JSON_COMPACT | (is_shown ? JSON_ENSURE_ASCII : 0));
+    bool is_terminal = out == stderr || (out == stdout && output_is_terminal());
+    json_dumpf(object, out, JSON_COMPACT | (is_terminal ? JSON_ENSURE_ASCII : 0));
     fputs("\n", out);
     json_decref(object);
 }
@@ -206,7 +206,7 @@ void output_warning(const char *format, ...)
     sr_buf_close(&safe);
 }
 
-int output_failure(const char *command, int exit_code, const char *advice, const char *format, ...)
+int output_failure(const char *command, int exit_code, const char *hint, const char *format, ...)
 {
     char text[2 * SR_ERR_TEXT_MAX];
     char help[96];
@@ -215,19 +215,19 @@ int output_failure(const char *command, int exit_code, const char *advice, const
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     snprintf(help, sizeof(help), "see `%s --help`", command);
-    advice = advice != NULL ? advice : help;
+    hint = hint != NULL ? hint : help;
     struct sr_buf safe = {0}; /* a server may have chosen the words */
     text_escape(strongroom_text(text), false, &safe);
     sr_buf_append_u8(&safe, 0);
     (void)fflush(stdout);
     if (is_json) {
         output_object_to(stderr, json_pack("{ss si ss}", "error", safe.data, "exit_code", exit_code,
-                                           "next", advice));
+                                           "next", hint));
     } else {
-        output_colour(stderr, OUTPUT_RED);
+        output_color(stderr, OUTPUT_RED);
         fprintf(stderr, "%s:", command);
-        output_colour(stderr, OUTPUT_PLAIN);
-        fprintf(stderr, " %s\nnext: %s\n", (const char *)safe.data, advice);
+        output_color(stderr, OUTPUT_PLAIN);
+        fprintf(stderr, " %s\nnext: %s\n", (const char *)safe.data, hint);
     }
     sr_buf_close(&safe);
     return exit_code;
@@ -252,9 +252,9 @@ static int exit_code_of(enum strongroom_code code)
 }
 
 int output_failed_call(const char *command, const struct strongroom_result *result,
-                       const char *advice)
+                       const char *hint)
 {
-    return output_failure(command, exit_code_of(result->code), advice, "%s%s%s%s", result->endpoint,
+    return output_failure(command, exit_code_of(result->code), hint, "%s%s%s%s", result->endpoint,
                           *result->endpoint != 0 ? ": " : "", result->message,
                           result->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)"
                                                                      : "");

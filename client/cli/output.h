@@ -27,9 +27,9 @@ bool output_is_html(void);
 /* Whether standard output is a terminal. */
 bool output_is_terminal(void);
 
-enum output_colour { OUTPUT_PLAIN, OUTPUT_BOLD, OUTPUT_RED, OUTPUT_GREEN, OUTPUT_CYAN };
-/* Go on in @colour, if @stream is a terminal that wants colours. */
-void output_colour(FILE *stream, enum output_colour colour);
+enum output_color { OUTPUT_PLAIN, OUTPUT_BOLD, OUTPUT_RED, OUTPUT_GREEN, OUTPUT_CYAN };
+/* Go on in @color, if @stream is a terminal that wants colours. */
+void output_color(FILE *stream, enum output_color color);
 
 /* Collects all rows before it prints them, to know how wide the columns must be. */
 struct output_table {
@@ -64,12 +64,12 @@ void output_result(json_t *object, const char *format, ...) __attribute__((forma
 
 /* Warn on standard error. Programs get {"warning": TEXT}. */
 void output_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Tell why @command has failed, and then @advice: what to do next. NULL points to --help.
+/* Tell why @command has failed, and then @hint: what to do next. NULL points to --help.
  * Returns @exit_code. */
-int output_failure(const char *command, int exit_code, const char *advice, const char *format, ...)
+int output_failure(const char *command, int exit_code, const char *hint, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 /* The same, for a call of the library. Returns the exit code that belongs to @result. */
 int output_failed_call(const char *command, const struct strongroom_result *result,
-                       const char *advice);
+                       const char *hint);
 
 #endif

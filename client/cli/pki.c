@@ -39,7 +39,7 @@ static void print_help(void)
 }
 
 /* Whether @text is 1 to @max characters of @alphabet, and does not begin with '-' or '.'. */
-static bool is_of(const char *text, const char *alphabet, size_t max)
+static bool consists_of(const char *text, const char *alphabet, size_t max)
 {
     size_t size = strlen(text);
     return size >= 1 && size <= max && strspn(text, alphabet) == size && text[0] != '-' &&
@@ -50,7 +50,7 @@ static bool is_of(const char *text, const char *alphabet, size_t max)
 #define UPPER  "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
 
-static int report_misuse(const char *what, const char *value)
+static int usage_error(const char *what, const char *value)
 {
     fprintf(stderr, "strongroom pki: %s: %s\n", value, what);
     return EXIT_USAGE;
@@ -60,7 +60,7 @@ struct arguments {
     const char *dir;
     struct sr_certificate_request request;
     bool has_names;      /* --dns or --ip was given */
-    bool is_list;        /* revoke or crl */
+    bool is_crl;        /* revoke or crl */
     const char *revoked; /* a file, or NULL */
 };
 
@@ -74,18 +74,18 @@ static int add_option(struct arguments *arguments, int option, const char *value
         arguments->dir = value;
         return EXIT_DONE;
     case 'n':
-        if (!is_of(value, LOWER UPPER DIGITS "-.", 253)) {
-            return report_misuse("not a DNS name", value);
+        if (!consists_of(value, LOWER UPPER DIGITS "-.", 253)) {
+            return usage_error("not a DNS name", value);
         }
         if (request->dns_count + 1 >= SR_SAN_MAX) { /* keep one for the node's own name */
-            return report_misuse("too many names", value);
+            return usage_error("too many names", value);
         }
         arguments->has_names = true;
         request->dns_names[request->dns_count++] = value;
         return EXIT_DONE;
     case 'i':
         if (request->address_count == SR_SAN_MAX) {
-            return report_misuse("too many addresses", value);
+            return usage_error("too many addresses", value);
         }
         arguments->has_names = true;
         request->addresses[request->address_count++] = value;
@@ -95,20 +95,20 @@ static int add_option(struct arguments *arguments, int option, const char *value
         request->days = days <= DAYS_MAX ? (unsigned)days : 0;
         return *end == 0 && request->days >= 1
                    ? EXIT_DONE
-                   : report_misuse("not a number of days from 1 to 36500", value);
+                   : usage_error("not a number of days from 1 to 36500", value);
     default:
         return EXIT_USAGE;
     }
 }
 
 /* Take the words that are not options: the kind of certificate, and the name. */
-static int add_words(struct arguments *arguments, int argc, char **argv)
+static int parse_args(struct arguments *arguments, int argc, char **argv)
 {
     struct sr_certificate_request *request = &arguments->request;
     const char *kind = argc > 0 ? argv[0] : "";
     const char *name = argc > 1 ? argv[1] : NULL;
     if ((strcmp(kind, "crl") == 0 && argc == 1) || (strcmp(kind, "revoke") == 0 && argc == 2)) {
-        arguments->is_list = true;
+        arguments->is_crl = true;
         arguments->revoked = name;
         request->kind = SR_CERTIFICATE_CA;
     } else if (strcmp(kind, "ca") == 0 && argc == 1) {
@@ -116,15 +116,15 @@ static int add_words(struct arguments *arguments, int argc, char **argv)
         request->common_name = "Strongroom CA";
     } else if (strcmp(kind, "node") == 0 && argc == 2) {
         request->kind = SR_CERTIFICATE_NODE;
-        if (!is_of(name, LOWER DIGITS "-", 63)) {
-            return report_misuse("a member's name is 1 to 63 of a-z, 0-9 and '-'", name);
+        if (!consists_of(name, LOWER DIGITS "-", 63)) {
+            return usage_error("a member's name is 1 to 63 of a-z, 0-9 and '-'", name);
         }
         request->common_name = name;
         request->dns_names[request->dns_count++] = name;
     } else if (strcmp(kind, "client") == 0 && argc == 2) {
         request->kind = SR_CERTIFICATE_CLIENT;
-        if (!is_of(name, LOWER UPPER DIGITS "-._@", 64)) {
-            return report_misuse("a client's name is 1 to 64 of letters, digits and -._@", name);
+        if (!consists_of(name, LOWER UPPER DIGITS "-._@", 64)) {
+            return usage_error("a client's name is 1 to 64 of letters, digits and -._@", name);
         }
         request->common_name = name;
     } else {
@@ -137,7 +137,7 @@ static int add_words(struct arguments *arguments, int argc, char **argv)
         return EXIT_USAGE;
     }
     if (name != NULL && strcmp(name, "ca") == 0) {
-        return report_misuse("the authority has this name", name);
+        return usage_error("the authority has this name", name);
     }
     return EXIT_DONE;
 }
@@ -158,7 +158,7 @@ static int parse_options(int argc, char **argv, struct arguments *arguments)
             return code;
         }
     }
-    int code = add_words(arguments, argc - optind, argv + optind);
+    int code = parse_args(arguments, argc - optind, argv + optind);
     if (code == EXIT_DONE && arguments->dir == NULL) {
         fprintf(stderr, "strongroom pki: --dir DIR is required\n");
         return EXIT_USAGE;
@@ -186,7 +186,7 @@ static int write_list(const struct arguments *arguments, const char *path)
     return EXIT_DONE;
 }
 
-int command_pki(int argc, char **argv)
+int command_cert(int argc, char **argv)
 {
     struct arguments arguments = {0};
     int code = parse_options(argc, argv, &arguments);
@@ -196,19 +196,19 @@ int command_pki(int argc, char **argv)
     struct sr_certificate_request *request = &arguments.request;
     bool is_ca = request->kind == SR_CERTIFICATE_CA;
     if (request->days == 0) {
-        request->days = arguments.is_list ? CRL_DAYS : is_ca ? CA_DAYS : LEAF_DAYS;
+        request->days = arguments.is_crl ? CRL_DAYS : is_ca ? CA_DAYS : LEAF_DAYS;
     }
     char paths[4][PATH_BYTES_MAX];
     const char *stem = is_ca ? "ca" : request->common_name;
-    if (!make_path(paths[0], arguments.dir, stem, arguments.is_list ? "crl" : "crt") ||
+    if (!make_path(paths[0], arguments.dir, stem, arguments.is_crl ? "crl" : "crt") ||
         !make_path(paths[1], arguments.dir, stem, "key") ||
         !make_path(paths[2], arguments.dir, "ca", "crt") ||
         !make_path(paths[3], arguments.dir, "ca", "key")) {
-        return report_misuse("too long", arguments.dir);
+        return usage_error("too long", arguments.dir);
     }
     request->ca_certificate = paths[2];
     request->ca_key = paths[3];
-    if (arguments.is_list) {
+    if (arguments.is_crl) {
         return write_list(&arguments, paths[0]);
     }
     mkdir(arguments.dir, 0700); /* it may exist. If it does not now, the next step fails */

@@ -17,7 +17,7 @@
 #include "client/cli/node_settings.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-#define FILE_ADVICE     "mend the file, or name another one in STRONGROOM_PROFILES"
+#define FILE_HINT     "mend the file, or name another one in STRONGROOM_PROFILES"
 
 static void print_help(void)
 {
@@ -78,22 +78,22 @@ static int save_file(const json_t *file, struct sr_err *err)
 }
 
 /* @edit returns an exit code, and tells its own failure. */
-static int change_file(struct invocation *call, int (*edit)(struct invocation *call, json_t *file),
+static int change_file(struct command_context *ctx, int (*edit)(struct command_context *ctx, json_t *file),
                        const char *done)
 {
     struct sr_err err = {0};
     int fd = lock_directory(&err);
     json_t *file = fd < 0 ? NULL : settings_file(&err);
-    int code = file == NULL ? EXIT_FAILED : edit(call, file);
+    int code = file == NULL ? EXIT_FAILED : edit(ctx, file);
     if (file == NULL || (code == EXIT_DONE && save_file(file, &err) != SR_OK)) {
-        code = output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s", err.text);
+        code = output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s", err.text);
     }
     if (fd >= 0) {
         close(fd);
     }
     if (code == EXIT_DONE) {
-        output_result(json_pack("{ss ss}", "done", done, "name", call->words[0]), "%s %s\n",
-                      call->words[0], done);
+        output_result(json_pack("{ss ss}", "done", done, "name", ctx->args[0]), "%s %s\n",
+                      ctx->args[0], done);
     }
     return code;
 }
@@ -101,34 +101,34 @@ static int change_file(struct invocation *call, int (*edit)(struct invocation *c
 /* A path is made absolute. Its links are kept, since new certificates often come by them. */
 static json_t *setting_json(enum setting setting, const char *value)
 {
-    char here[PATH_MAX];
-    return setting_names[setting].is_path && *value != '/' && getcwd(here, sizeof(here)) != NULL
-               ? json_sprintf("%s/%s", here, value)
+    char cwd[PATH_MAX];
+    return setting_names[setting].is_path && *value != '/' && getcwd(cwd, sizeof(cwd)) != NULL
+               ? json_sprintf("%s/%s", cwd, value)
                : json_string(value);
 }
 
-static int edit_settings(struct invocation *call, json_t *file)
+static int edit_settings(struct command_context *ctx, json_t *file)
 {
-    const char *name = call->words[0];
+    const char *name = ctx->args[0];
     json_t *profiles = json_object_get(file, "profiles");
     if (*name == 0 || name[strspn(name, NAME_CHARACTERS)] != 0) {
-        return output_failure(call->command, EXIT_USAGE, NULL,
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "a name has letters, digits, dots, dashes and underscores");
     }
-    if (call->remote.node_config != NULL) {
-        return output_failure(call->command, EXIT_USAGE, NULL,
+    if (ctx->remote.node_config != NULL) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "a profile cannot keep --node-config");
     }
     json_object_update_missing_new(profiles, json_pack("{s{}}", name));
     json_t *profile = json_object_get(profiles, name);
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
-        const char *value = call->remote.settings[i];
+        const char *value = ctx->remote.settings[i];
         const char *option = setting_names[i].option;
         if (value != NULL && *value == 0) {
             json_object_del(profile, option);
         } else if (value != NULL &&
                    json_object_set_new(profile, option, setting_json(i, value)) != 0) {
-            return output_failure(call->command, EXIT_USAGE, NULL, "--%s: not UTF-8", option);
+            return output_failure(ctx->command, EXIT_USAGE, NULL, "--%s: not UTF-8", option);
         }
     }
     if (json_object_size(profiles) == 1) {
@@ -137,10 +137,10 @@ static int edit_settings(struct invocation *call, json_t *file)
     return EXIT_DONE;
 }
 
-static int report_unknown(const struct invocation *call)
+static int report_unknown(const struct command_context *ctx)
 {
-    return output_failure(call->command, EXIT_NOT_FOUND, "`strongroom profile list` has the names",
-                          "there is no profile %s", call->words[0]);
+    return output_failure(ctx->command, EXIT_NOT_FOUND, "`strongroom profile list` has the names",
+                          "there is no profile %s", ctx->args[0]);
 }
 
 static void warn_if_set(const char *variable)
@@ -151,12 +151,12 @@ static void warn_if_set(const char *variable)
     }
 }
 
-static int edit_current(struct invocation *call, json_t *file)
+static int edit_current(struct command_context *ctx, json_t *file)
 {
-    if (json_object_get(json_object_get(file, "profiles"), call->words[0]) == NULL) {
-        return report_unknown(call);
+    if (json_object_get(json_object_get(file, "profiles"), ctx->args[0]) == NULL) {
+        return report_unknown(ctx);
     }
-    json_object_set_new(file, "current", json_string(call->words[0]));
+    json_object_set_new(file, "current", json_string(ctx->args[0]));
     warn_if_set("STRONGROOM_PROFILE");
     for (size_t i = 0; i < SETTING_COUNT; i++) {
         warn_if_set(setting_names[i].variable);
@@ -164,41 +164,41 @@ static int edit_current(struct invocation *call, json_t *file)
     return EXIT_DONE;
 }
 
-static int edit_away(struct invocation *call, json_t *file)
+static int edit_delete(struct command_context *ctx, json_t *file)
 {
     const char *current = json_string_value(json_object_get(file, "current"));
-    if (current != NULL && strcmp(current, call->words[0]) == 0) {
+    if (current != NULL && strcmp(current, ctx->args[0]) == 0) {
         json_object_del(file, "current");
     }
-    return json_object_del(json_object_get(file, "profiles"), call->words[0]) == 0
+    return json_object_del(json_object_get(file, "profiles"), ctx->args[0]) == 0
                ? EXIT_DONE
-               : report_unknown(call);
+               : report_unknown(ctx);
 }
 
-static int set_profile(struct invocation *call)
+static int set_profile(struct command_context *ctx)
 {
-    return change_file(call, edit_settings, "is saved");
+    return change_file(ctx, edit_settings, "is saved");
 }
 
-static int use_profile(struct invocation *call)
+static int use_profile(struct command_context *ctx)
 {
-    return change_file(call, edit_current, "is the current profile");
+    return change_file(ctx, edit_current, "is the current profile");
 }
 
-static int delete_profile(struct invocation *call)
+static int delete_profile(struct command_context *ctx)
 {
-    return change_file(call, edit_away, "is deleted");
+    return change_file(ctx, edit_delete, "is deleted");
 }
 
 /* ---- list, show ---- */
 
-static int list_profiles(struct invocation *call)
+static int list_profiles(struct command_context *ctx)
 {
     static const char *const titles[] = {"NAME", "CURRENT", "ENDPOINTS"};
     struct sr_err err = {0};
     json_t *file = settings_file(&err);
     if (file == NULL) {
-        return output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s", err.text);
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s", err.text);
     }
     if (output_is_json()) {
         json_object_set_new(file, "current", json_string(settings_current(file)));
@@ -220,13 +220,13 @@ static int list_profiles(struct invocation *call)
     return EXIT_DONE;
 }
 
-static int show_settings(struct invocation *call)
+static int show_settings(struct command_context *ctx)
 {
     struct sr_err err = {0};
-    const char **values = call->remote.settings;
-    if (node_settings_take(&call->remote, &err) != SR_OK ||
-        settings_complete(values, call->remote.profile, &err) != SR_OK) {
-        return output_failure(call->command, EXIT_USAGE, NULL, "%s", err.text);
+    const char **values = ctx->remote.settings;
+    if (node_settings_load(&ctx->remote, &err) != SR_OK ||
+        settings_complete(values, ctx->remote.profile, &err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "%s", err.text);
     }
     json_t *object = json_object();
     for (size_t i = 0; i < SETTING_COUNT; i++) {
@@ -246,5 +246,5 @@ int command_profile(int argc, char **argv)
         {"set", 1, 1, "", set_profile},       {"use", 1, 1, "", use_profile},
         {"delete", 1, 1, "", delete_profile}, {"list", 0, 0, "", list_profiles},
         {"show", 0, 0, "", show_settings},    {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -75,7 +75,7 @@ int command_proxy(int argc, char **argv)
         OUTPUT_OPTIONS,
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0}};
-    struct sr_remote remote = {.is_without_login = true};
+    struct sr_remote remote = {.skip_login = true};
     const char *address = NULL;
     int64_t connections_max = PROXY_CONNECTIONS_DEFAULT;
     int option = 0;

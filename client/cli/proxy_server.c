@@ -51,7 +51,7 @@ struct connection {
     struct proxy_server *server; /* NULL: the slot has no thread to join */
     pthread_t thread;
     int fd;
-    atomic_bool has_ended;
+    atomic_bool is_finished;
 };
 
 /* At most one warning a second, because clients reconnect in a loop. */
@@ -104,7 +104,7 @@ static void *serve_connection(void *arg)
         }
     }
     close(connection->fd);
-    atomic_store(&connection->has_ended, true);
+    atomic_store(&connection->is_finished, true);
     return NULL;
 }
 
@@ -123,7 +123,7 @@ static bool start_connection(struct proxy_server *server, int fd)
 {
     struct connection *slot = server->connections;
     const struct connection *end = slot + server->connections_max;
-    while (slot < end && slot->server != NULL && !atomic_load(&slot->has_ended)) {
+    while (slot < end && slot->server != NULL && !atomic_load(&slot->is_finished)) {
         slot++;
     }
     if (slot == end) {
@@ -132,7 +132,7 @@ static bool start_connection(struct proxy_server *server, int fd)
     join(slot);
     slot->server = server;
     slot->fd = fd;
-    atomic_store(&slot->has_ended, false);
+    atomic_store(&slot->is_finished, false);
     pthread_attr_t attributes;
     sr_check(pthread_attr_init(&attributes) == 0);
     (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);

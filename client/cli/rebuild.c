@@ -228,7 +228,7 @@ static int replace_member(struct rebuild *rebuild, const Members *members, const
 }
 
 /* Whether one of cluster.join.peers is among @members. */
-static bool is_ours(const struct sr_config_join *join, const Members *members)
+static bool is_same_cluster(const struct sr_config_join *join, const Members *members)
 {
     for (unsigned i = 0; join != NULL && i < join->peers_count; i++) {
         for (size_t j = 0; j < members->n_members; j++) {
@@ -257,18 +257,18 @@ static int rebuild_node(struct rebuild *rebuild)
         return status;
     }
     const Members *members = members_fetch(&rebuild->remote, &rebuild->err);
-    if (members != NULL && rebuild->remote.is_guessed && !is_ours(config->cluster.join, members)) {
+    if (members != NULL && rebuild->remote.endpoints_guessed && !is_same_cluster(config->cluster.join, members)) {
         sr_err_set(&rebuild->err, SR_REJECTED, "%s: its cluster has none of cluster.join.peers",
                    rebuild->remote.last_endpoint);
         members = NULL;
     }
     if (members == NULL) {
-        if (rebuild->remote.is_guessed) {
-            rebuild->remote.advice = "name a member that runs with --endpoints";
+        if (rebuild->remote.endpoints_guessed) {
+            rebuild->remote.hint = "name a member that runs with --endpoints";
         }
         return SR_REJECTED;
     }
-    if (rebuild->remote.is_guessed) { /* the other guesses may be of another cluster */
+    if (rebuild->remote.endpoints_guessed) { /* the other guesses may be of another cluster */
         char *confirmed = sr_strdup(rebuild->remote.last_endpoint);
         sr_remote_redirect(&rebuild->remote, &confirmed, 1);
         sr_free(confirmed);

@@ -31,10 +31,10 @@ int record_policy_add(struct record_policy *policy, const char *command, int opt
 {
     bool is_subject = option == OPTION_SUBJECTS;
     struct policy_list *list = is_subject ? &policy->subjects : &policy->reads;
-    const char *fault = check_value(list, option, value);
-    if (fault != NULL) {
+    const char *error = check_value(list, option, value);
+    if (error != NULL) {
         return output_failure(command, EXIT_USAGE, NULL, "%s: %s",
-                              is_subject ? "--subjects" : "--audit-reads", fault);
+                              is_subject ? "--subjects" : "--audit-reads", error);
     }
     list->items[list->count++] = value;
     policy->audit |= !is_subject;

@@ -27,11 +27,11 @@ struct recover {
     struct sr_config *config;
     char *dirs[SR_MEMBERS_MAX];
     struct sr_master_key_source master_keys[SR_MEMBERS_MAX];
-    struct sr_survivor survivors[SR_MEMBERS_MAX];
-    size_t named;  /* how many survivors the command line names */
+    struct sr_recovery_source sources[SR_MEMBERS_MAX];
+    size_t source_count;  /* how many survivors the command line names */
     size_t opened; /* how many of them must be closed */
     bool report_only;
-    bool gone;             /* --i-know-they-are-gone */
+    bool confirmed_gone;             /* --i-know-they-are-gone */
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
 };
@@ -69,29 +69,29 @@ static const char *date_text(uint64_t ms, char out[64])
     return out;
 }
 
-static void print_survivor(const struct sr_survivor *survivor)
+static void print_source(const struct sr_recovery_source *source)
 {
     char date[64];
-    output_result(json_pack("{ss ss so sI sI}", "type", "survivor", "dir", survivor->dir, "member",
-                            text_json_id(survivor->member_id), "last_index",
-                            (json_int_t)survivor->log_state.last_index, "last_term",
-                            (json_int_t)survivor->last_term),
-                  "%s\n", survivor->dir);
+    output_result(json_pack("{ss ss so sI sI}", "type", "survivor", "dir", source->dir, "member",
+                            text_json_id(source->member_id), "last_index",
+                            (json_int_t)source->log_state.last_index, "last_term",
+                            (json_int_t)source->last_term),
+                  "%s\n", source->dir);
     output_result(NULL, "  member        %016" PRIx64 " of cluster %016" PRIx64 "\n",
-                  survivor->member_id, survivor->cluster_id);
+                  source->member_id, source->cluster_id);
     output_result(NULL, "  log           up to entry %" PRIu64 " of term %" PRIu64 "\n",
-                  survivor->log_state.last_index, survivor->last_term);
+                  source->log_state.last_index, source->last_term);
     output_result(NULL, "  state         up to entry %" PRIu64 ", revision %" PRId64 "\n",
-                  survivor->stored_index, sr_store_revision(survivor->store));
-    output_result(NULL, "  last write    %s\n", date_text(survivor->written_ms, date));
-    output_result(NULL, "  last change   %s\n", date_text(survivor->changed_ms, date));
-    if (survivor->log_state.dropped_bytes > 0) {
+                  source->stored_index, sr_store_revision(source->store));
+    output_result(NULL, "  last write    %s\n", date_text(source->written_ms, date));
+    output_result(NULL, "  last change   %s\n", date_text(source->changed_ms, date));
+    if (source->log_state.dropped_bytes > 0) {
         output_result(NULL, "  torn tail     %" PRIu64 " bytes that were never synced\n",
-                      survivor->log_state.dropped_bytes);
+                      source->log_state.dropped_bytes);
     }
 }
 
-static void print_best_source(const struct recover *recover, const struct sr_survivor *best)
+static void print_best_source(const struct recover *recover, const struct sr_recovery_source *best)
 {
     char date[64];
     output_result(json_pack("{ss ss}", "type", "best", "dir", best->dir),
@@ -110,19 +110,19 @@ static void print_best_source(const struct recover *recover, const struct sr_sur
     }
 }
 
-static int open_survivors(struct recover *recover)
+static int open_sources(struct recover *recover)
 {
-    for (size_t i = 0; i < recover->named; i++) {
+    for (size_t i = 0; i < recover->source_count; i++) {
         char copy[PATH_MAX + 32];
         snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->destination.work, i);
         recover->opened = i + 1; /* it must be closed even if it cannot be opened */
-        int status = sr_survivor_open(recover->dirs[i], recover->master_keys[i], copy,
-                                      &recover->survivors[i], &recover->err);
+        int status = sr_recovery_source_open(recover->dirs[i], recover->master_keys[i], copy,
+                                      &recover->sources[i], &recover->err);
         if (status != SR_OK) {
             return status;
         }
-        print_survivor(&recover->survivors[i]);
-        if (recover->survivors[i].cluster_id != recover->survivors[0].cluster_id) {
+        print_source(&recover->sources[i]);
+        if (recover->sources[i].cluster_id != recover->sources[0].cluster_id) {
             return sr_err_set(&recover->err, SR_INVALID, "%s: it is of another cluster",
                               recover->dirs[i]);
         }
@@ -137,13 +137,13 @@ static void print_line(const char *text)
     fprintf(stderr, "strongroom recover: %s\n", text);
 }
 
-static int check_dead(struct recover *recover)
+static int check_old_cluster_down(struct recover *recover)
 {
-    if (sr_recover_signs_of_life(recover->config, recover->survivors, recover->opened,
+    if (sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
                                  print_line) == 0) {
         return SR_OK;
     }
-    if (recover->gone) {
+    if (recover->confirmed_gone) {
         print_line("going on, as --i-know-they-are-gone was given");
         return SR_OK;
     }
@@ -154,34 +154,34 @@ static int check_dead(struct recover *recover)
 
 static int make_cluster(struct recover *recover)
 {
-    struct sr_survivor *best =
-        &recover->survivors[sr_survivor_best(recover->survivors, recover->opened) -
-                            recover->survivors];
+    struct sr_recovery_source *best =
+        &recover->sources[sr_recovery_source_best(recover->sources, recover->opened) -
+                            recover->sources];
     print_best_source(recover, best);
     if (recover->report_only) {
         return SR_OK;
     }
-    int status = check_dead(recover);
+    int status = check_old_cluster_down(recover);
     if (status != SR_OK) {
         return status;
     }
-    status = sr_survivor_apply_rest(best, &recover->err);
+    status = sr_recovery_source_replay(best, &recover->err);
     if (status != SR_OK) {
         return status;
     }
-    struct sr_recovered made;
-    status = sr_recover_make(recover->config, best, &recover->destination, &made, &recover->err);
+    struct sr_recovered created;
+    status = sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err);
     if (status != SR_OK) {
         return status;
     }
-    output_result(json_pack("{ss so so sI}", "type", "made", "member", text_json_id(made.member_id),
-                            "cluster", text_json_id(made.cluster_id), "revision",
-                            (json_int_t)made.revision),
+    output_result(json_pack("{ss so so sI}", "type", "made", "member", text_json_id(created.member_id),
+                            "cluster", text_json_id(created.cluster_id), "revision",
+                            (json_int_t)created.revision),
                   "\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64
                   ", entry %" PRIu64 ", revision %" PRId64 "\n"
                   "start strongroomd with %s, look at the records, then add members\n",
-                  recover->config->data_dir, made.member_id, made.cluster_id, made.index,
-                  made.revision, recover->config_path);
+                  recover->config->data_dir, created.member_id, created.cluster_id, created.index,
+                  created.revision, recover->config_path);
     return SR_OK;
 }
 
@@ -193,43 +193,43 @@ static int recover_cluster(struct recover *recover)
     if (status != SR_OK) {
         return status;
     }
-    status = sr_copy_remove(recover->destination.work, &recover->err);
+    status = sr_tree_remove(recover->destination.work, &recover->err);
     if (status != SR_OK) {
         return status;
     }
     if (mkdir(recover->destination.work, 0700) != 0) {
         return sr_err_errno(&recover->err, SR_IO, errno, "create %s", recover->destination.work);
     }
-    status = open_survivors(recover);
+    status = open_sources(recover);
     if (status == SR_OK) {
         status = make_cluster(recover);
     }
     for (size_t i = 0; i < recover->opened; i++) {
-        sr_survivor_close(&recover->survivors[i]);
+        sr_recovery_source_close(&recover->sources[i]);
     }
-    (void)sr_copy_remove(recover->destination.work, NULL);
+    (void)sr_tree_remove(recover->destination.work, NULL);
     return status;
 }
 
 /* ---- The command ---- */
 
-static int add_survivor(struct recover *recover, char *text)
+static int add_source(struct recover *recover, char *text)
 {
-    static const char mark[] = "=command:";
-    char *command = strstr(text, mark);
+    static const char separator[] = "=command:";
+    char *command = strstr(text, separator);
     char *equals = command != NULL ? command : strrchr(text, '=');
     if (equals == NULL || equals == text || equals[1] == '\0') {
         fprintf(stderr, "strongroom recover: --survivor %s: this must be DIR=KEK_FILE\n", text);
         return EXIT_USAGE;
     }
-    if (recover->named == SR_MEMBERS_MAX) {
+    if (recover->source_count == SR_MEMBERS_MAX) {
         fprintf(stderr, "strongroom recover: more than %d survivors\n", SR_MEMBERS_MAX);
         return EXIT_USAGE;
     }
     *equals = '\0';
-    recover->dirs[recover->named] = text;
-    recover->master_keys[recover->named++] =
-        command != NULL ? (struct sr_master_key_source){.command = command + strlen(mark)}
+    recover->dirs[recover->source_count] = text;
+    recover->master_keys[recover->source_count++] =
+        command != NULL ? (struct sr_master_key_source){.command = command + strlen(separator)}
                         : (struct sr_master_key_source){.file = equals + 1};
     return EXIT_DONE;
 }
@@ -245,14 +245,14 @@ static int parse_options(int argc, char **argv, struct recover *recover)
                                             {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || (option == 's' && add_survivor(recover, optarg) != EXIT_DONE)) {
+        if (option == '?' || (option == 's' && add_source(recover, optarg) != EXIT_DONE)) {
             return EXIT_USAGE;
         }
         recover->config_path = option == 'c' ? optarg : recover->config_path;
         recover->report_only = recover->report_only || option == 'r';
-        recover->gone = recover->gone || option == 'g';
+        recover->confirmed_gone = recover->confirmed_gone || option == 'g';
     }
-    if (optind < argc || recover->config_path == NULL || recover->named == 0) {
+    if (optind < argc || recover->config_path == NULL || recover->source_count == 0) {
         fprintf(stderr, "strongroom recover: --config FILE and --survivor DIR=KEK_FILE are needed; "
                         "--help has more\n");
         return EXIT_USAGE;

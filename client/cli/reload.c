@@ -13,7 +13,7 @@ static void print_help(void)
           "Every node reads its configuration, certificates, revocation lists and recovery keys\n"
           "again while it serves, as at SIGHUP. A node whose files do not pass the check changes\n"
           "nothing. Prints what has changed, and which settings wait for a restart.\n"
-          "\n" EVERYONE_HELP "\n"
+          "\n" BROADCAST_HELP "\n"
           "The default timeout is 40, since a node may take 30 s to test a new kek_command.\n",
           stdout);
 }
@@ -31,14 +31,14 @@ static void put_names(json_t *object, const char *field, const char *title, char
 }
 
 /* Returns whether the node has taken its file. */
-static bool report(const struct visit *visit)
+static bool report(const struct node_call *node_call)
 {
-    const Strongroom__V1__ReloadResponse *response = (const void *)visit->response;
-    const char *error = response == NULL ? visit->err.text : response->rejection;
+    const Strongroom__V1__ReloadResponse *response = (const void *)node_call->response;
+    const char *error = response == NULL ? node_call->err.text : response->rejection;
     bool done = response != NULL && *error == '\0';
-    json_t *object = json_pack("{sssssbss*}", "member", visit->name, "endpoint", visit->url,
+    json_t *object = json_pack("{sssssbss*}", "member", node_call->name, "endpoint", node_call->url,
                                "reloaded", done, "error", done ? NULL : error);
-    output_result(NULL, "%s: %s%s\n", visit->name,
+    output_result(NULL, "%s: %s%s\n", node_call->name,
                   !done                   ? "NOT RELOADED: "
                   : response->n_changed > 0 ? "reloaded"
                                           : "nothing has changed",
@@ -56,18 +56,18 @@ int command_reload(int argc, char **argv)
 {
     Strongroom__V1__ReloadRequest request = STRONGROOM__V1__RELOAD_REQUEST__INIT;
     struct sr_remote remote = {.command = "strongroom reload"};
-    struct everyone everyone = {.remote = &remote,
+    struct broadcast broadcast = {.remote = &remote,
                                 .method = "/strongroom.v1.Node/Reload",
                                 .request = &request.base,
                                 .response = &strongroom__v1__reload_response__descriptor};
-    int code = everyone_open(argc, argv, print_help, &everyone, NULL);
+    int code = broadcast_open(argc, argv, print_help, &broadcast, NULL);
     if (code == EXIT_DONE) {
         sr_remote_allow_key_source(&remote, 1); /* a node tests a new kek_command */
-        code = everyone_call(&everyone);
+        code = broadcast_call(&broadcast);
     }
     size_t failed = 0;
-    for (size_t i = 0; i < everyone.count; i++) {
-        failed += !everyone.visits[i]->is_repeat && !report(everyone.visits[i]);
+    for (size_t i = 0; i < broadcast.count; i++) {
+        failed += !broadcast.calls[i]->is_duplicate && !report(broadcast.calls[i]);
     }
     if (failed > 0) {
         code = output_failure(
@@ -75,6 +75,6 @@ int command_reload(int argc, char **argv)
             "remove the cause, and reload again; `strongroomd --check` lists all findings",
             "%zu of the nodes did not reload", failed);
     }
-    everyone_close(&everyone);
+    broadcast_close(&broadcast);
     return code;
 }

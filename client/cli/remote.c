@@ -16,14 +16,14 @@
 #define DEFAULT_ENDPOINT "https://127.0.0.1:2379"
 #define DEFAULT_TIMEOUT  "10"
 #define RESPONSE_BYTES_MAX ((size_t)256 * 1024 * 1024)
-#define PASSWORD_ADVICE  "type it at a terminal, or use --password-file or STRONGROOM_PASSWORD"
-#define SETTINGS_ADVICE  "`strongroom profile --help` says where settings come from"
+#define PASSWORD_HINT  "type it at a terminal, or use --password-file or STRONGROOM_PASSWORD"
+#define SETTINGS_HINT  "`strongroom profile --help` says where settings come from"
 
-static int take_timeout(struct sr_remote *remote, const char *text)
+static int parse_timeout(struct sr_remote *remote, const char *text)
 {
     int64_t seconds = 0;
     if (!text_to_number(text, 1, 600, &seconds)) {
-        return output_failure("strongroom", EXIT_USAGE, SETTINGS_ADVICE,
+        return output_failure("strongroom", EXIT_USAGE, SETTINGS_HINT,
                               "--timeout: %s: not a number of seconds from 1 to 600", text);
     }
     remote->timeout_ms = (unsigned)seconds * 1000;
@@ -35,7 +35,7 @@ int sr_remote_option(struct sr_remote *remote, int option, const char *value)
     int setting = option - REMOTE_SETTING;
     /* etcdctl takes both forms. We must not repeat the password as the name of a file or user. */
     if (option == REMOTE_PASSWORD || (setting == SETTING_USER && strchr(value, ':') != NULL)) {
-        return output_failure("strongroom", EXIT_USAGE, PASSWORD_ADVICE,
+        return output_failure("strongroom", EXIT_USAGE, PASSWORD_HINT,
                               "a password is refused here: others can see command lines");
     }
     if (option == REMOTE_PROFILE) {
@@ -50,10 +50,10 @@ int sr_remote_option(struct sr_remote *remote, int option, const char *value)
         return -1;
     }
     remote->settings[setting] = value;
-    return setting == SETTING_TIMEOUT && *value != 0 ? take_timeout(remote, value) : EXIT_DONE;
+    return setting == SETTING_TIMEOUT && *value != 0 ? parse_timeout(remote, value) : EXIT_DONE;
 }
 
-static void drop_endpoints(struct sr_remote *remote)
+static void clear_endpoints(struct sr_remote *remote)
 {
     for (size_t i = 0; i < remote->endpoint_count; i++) {
         sr_free(remote->endpoints[i]);
@@ -85,7 +85,7 @@ static int split_endpoints(struct sr_remote *remote, const char *text)
     while (true) {
         size_t size = strcspn(text, ",");
         if (!add_endpoint(remote, text, size)) {
-            return output_failure(remote->command, EXIT_USAGE, SETTINGS_ADVICE,
+            return output_failure(remote->command, EXIT_USAGE, SETTINGS_HINT,
                                   "endpoints: %.*s: not an https:// address, or too many",
                                   (int)size, text);
         }
@@ -98,7 +98,7 @@ static int split_endpoints(struct sr_remote *remote, const char *text)
 
 void sr_remote_redirect(struct sr_remote *remote, char *const *urls, size_t count)
 {
-    drop_endpoints(remote);
+    clear_endpoints(remote);
     for (size_t i = 0; i < count; i++) {
         add_endpoint(remote, urls[i], strlen(urls[i]));
     }
@@ -109,18 +109,18 @@ static int check_file(const struct sr_remote *remote, enum setting setting, bool
     const char *path = remote->settings[setting];
     const struct setting_name *name = &setting_names[setting];
     if (path == NULL && is_required) {
-        return output_failure(remote->command, EXIT_USAGE, SETTINGS_ADVICE,
+        return output_failure(remote->command, EXIT_USAGE, SETTINGS_HINT,
                               "--%s FILE, or %s in the environment, is required", name->option,
                               name->variable);
     }
     if (path != NULL && access(path, R_OK) != 0) {
-        return output_failure(remote->command, EXIT_USAGE, SETTINGS_ADVICE, "--%s: %s: %m",
+        return output_failure(remote->command, EXIT_USAGE, SETTINGS_HINT, "--%s: %s: %m",
                               name->option, path);
     }
     return EXIT_DONE;
 }
 
-static int take_password(struct sr_remote *remote)
+static int read_password(struct sr_remote *remote)
 {
     struct sr_err err = {0};
     char prompt[96];
@@ -128,7 +128,7 @@ static int take_password(struct sr_remote *remote)
     remote->password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
     if (input_password(remote->settings[SETTING_PASSWORD_FILE], "STRONGROOM_PASSWORD", prompt,
                        remote->password, &err) != SR_OK) {
-        return output_failure(remote->command, EXIT_USAGE, PASSWORD_ADVICE, "%s", err.text);
+        return output_failure(remote->command, EXIT_USAGE, PASSWORD_HINT, "%s", err.text);
     }
     return EXIT_DONE;
 }
@@ -139,11 +139,11 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
     const char **settings = remote->settings;
     remote->command = command;
     sr_arena_init(&remote->arena, RESPONSE_BYTES_MAX);
-    if (node_settings_take(remote, &err) != SR_OK ||
+    if (node_settings_load(remote, &err) != SR_OK ||
         settings_complete(settings, remote->profile, &err) != SR_OK) {
-        return output_failure(command, EXIT_USAGE, SETTINGS_ADVICE, "%s", err.text);
+        return output_failure(command, EXIT_USAGE, SETTINGS_HINT, "%s", err.text);
     }
-    if (remote->is_without_login) {
+    if (remote->skip_login) {
         settings[SETTING_USER] = NULL;
     }
     if (settings[SETTING_ENDPOINTS] == NULL) {
@@ -153,14 +153,14 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
     if (remote->has_default_timeout) {
         settings[SETTING_TIMEOUT] = DEFAULT_TIMEOUT;
     }
-    if (take_timeout(remote, settings[SETTING_TIMEOUT]) != EXIT_DONE ||
+    if (parse_timeout(remote, settings[SETTING_TIMEOUT]) != EXIT_DONE ||
         split_endpoints(remote, settings[SETTING_ENDPOINTS]) != EXIT_DONE ||
         check_file(remote, SETTING_CA, true) != EXIT_DONE ||
         check_file(remote, SETTING_CERTIFICATE, settings[SETTING_USER] == NULL) != EXIT_DONE ||
         check_file(remote, SETTING_KEY, settings[SETTING_CERTIFICATE] != NULL) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    return settings[SETTING_USER] != NULL ? take_password(remote) : EXIT_DONE;
+    return settings[SETTING_USER] != NULL ? read_password(remote) : EXIT_DONE;
 }
 
 void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other)
@@ -188,7 +188,7 @@ void sr_remote_close(struct sr_remote *remote)
     strongroom_close(remote->client);
     sr_free(remote->client_url);
     sr_secret_free(remote->password, INPUT_PASSWORD_BYTES);
-    drop_endpoints(remote);
+    clear_endpoints(remote);
     sr_arena_close(&remote->arena);
 }
 

@@ -57,8 +57,8 @@ struct sr_remote {
     const char *profile;     /* as settings_complete takes it */
     const char *node_config; /* a path, in place of the current profile; or NULL */
     bool is_node_lost;       /* do not ask that node; guess the others if need be */
-    bool is_guessed;         /* then the caller must check which cluster answers */
-    bool is_without_login;   /* whatever the settings say: a login needs a majority */
+    bool endpoints_guessed;         /* then the caller must check which cluster answers */
+    bool skip_login;   /* whatever the settings say: a login needs a majority */
     const char *settings[SETTING_COUNT];
     char *password; /* secret memory; NULL: nobody logs in */
     char *endpoints[SR_ENDPOINTS_MAX];
@@ -69,7 +69,7 @@ struct sr_remote {
     struct strongroom *client; /* of the endpoint client_url: a command that polls logs in once */
     char *client_url;
     enum strongroom_code code; /* of the last call */
-    const char *advice;        /* NULL: that call has not failed */
+    const char *hint;        /* NULL: that call has not failed */
     struct sr_arena arena;     /* holds the answers */
 };
 
@@ -94,7 +94,7 @@ enum sr_remote_use {
     REMOTE_READ,       /* if there is no answer, or it is UNAVAILABLE, try the next endpoint */
     REMOTE_IDEMPOTENT, /* the same, for a change that may happen twice */
     REMOTE_CHANGE,     /* try the next one only if the call certainly had no effect */
-    REMOTE_WHERE_ABLE, /* likewise, and after FAILED_PRECONDITION: it depends on the node */
+    REMOTE_ANY_CAPABLE, /* likewise, and after FAILED_PRECONDITION: it depends on the node */
 };
 
 /* Call "/strongroom.v1.Cluster/@method", or @method itself if it begins with '/', at the endpoints
@@ -108,6 +108,6 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
 /* Tell @err, and what to do after the last call. Returns the exit code. */
 int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err);
 /* What a person at the command line should do after @result. It is a constant. */
-const char *sr_remote_advice(const struct strongroom_result *result);
+const char *sr_remote_hint(const struct strongroom_result *result);
 
 #endif

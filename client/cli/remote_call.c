@@ -46,7 +46,7 @@ static bool is_error(const struct strongroom_result *result, enum sr_api_error e
 }
 
 /* The library's own advice is for programmers. */
-const char *sr_remote_advice(const struct strongroom_result *result)
+const char *sr_remote_hint(const struct strongroom_result *result)
 {
     if (is_error(result, SR_API_ROOT_USER_NOT_FOUND)) {
         return "create it with `strongroom user add root`, then run `strongroom user grant-role "
@@ -89,7 +89,7 @@ int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
 {
     return output_failure(remote->command,
                           remote->code == STRONGROOM_OUTCOME_UNKNOWN ? EXIT_UNKNOWN : EXIT_FAILED,
-                          remote->advice, "%s", err->text);
+                          remote->hint, "%s", err->text);
 }
 
 /* Whether the same call may be tried at the next endpoint. */
@@ -100,7 +100,7 @@ static bool can_try_next(const struct strongroom_result *result, enum sr_remote_
         is_error(result, SR_API_NOT_FOR_LEARNER) || is_error(result, SR_API_STOPPED)) {
         return true;
     }
-    if (use == REMOTE_WHERE_ABLE) {
+    if (use == REMOTE_ANY_CAPABLE) {
         return result->grpc_code == SR_GRPC_FAILED_PRECONDITION;
     }
     return use != REMOTE_CHANGE &&
@@ -153,7 +153,7 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
  * effect. */
 static bool is_transient(const struct strongroom_result *result)
 {
-    return is_error(result, SR_API_CLUSTER_UNKNOWN) || is_error(result, SR_API_BACKUP_NO_CATALOG) ||
+    return is_error(result, SR_API_MEMBERSHIP_UNKNOWN) || is_error(result, SR_API_BACKUP_NO_CATALOG) ||
            is_error(result, SR_API_MEMBER_LEAVING) || is_error(result, SR_API_AUTH_PENDING);
 }
 
@@ -208,13 +208,13 @@ static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
         call->is_transient = is_transient(result);
         call->outcome_unknown |= result->code == STRONGROOM_OUTCOME_UNKNOWN;
         remote->code = result->code;
-        remote->advice = NULL;
+        remote->hint = NULL;
         try_next = false;
         if (result->code == STRONGROOM_OK) {
             message = unpack_response(remote, result, call->descriptor, err);
         } else {
             append_error(err, remote, result);
-            remote->advice = sr_remote_advice(result);
+            remote->hint = sr_remote_hint(result);
             try_next = can_try_next(result, call->use) && !call->is_transient;
         }
         strongroom_result_free(result);

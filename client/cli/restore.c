@@ -96,7 +96,7 @@ static int make_plan(struct restore *restore)
     fprintf(stderr, "strongroom restore: reading the manifests at %s\n",
             sr_target_title(restore->targets[0]));
     struct sr_plan *plan = NULL;
-    int status = sr_plan_make_with(targets_of(restore), &restore->plan_options, &plan, err);
+    int status = sr_plan_create_parallel(targets_of(restore), &restore->plan_options, &plan, err);
     restore->plan = plan;
     restore_print_plan(plan);
     if (status == SR_OK && restore->key != NULL) {
@@ -175,15 +175,15 @@ static void clear_fetched(const struct restore *restore, const struct sr_fetch *
     (void)rmdir(fetch->dir);
 }
 
-static void print_made(const struct restore *restore, const struct sr_restored *made)
+static void print_created(const struct restore *restore, const struct sr_restored *created)
 {
-    const struct sr_staged_result *staged = &made->result.staged;
+    const struct sr_staged_result *staged = &created->result.staged;
     output_result(
-        json_pack("{ss so so sI sI}", "type", "made", "member", text_json_id(made->member_id),
-                  "cluster", text_json_id(made->cluster_id), "restored_revision",
+        json_pack("{ss so so sI sI}", "type", "made", "member", text_json_id(created->member_id),
+                  "cluster", text_json_id(created->cluster_id), "restored_revision",
                   (json_int_t)staged->revision, "revision", (json_int_t)staged->final_revision),
         "\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n",
-        restore->config->data_dir, made->member_id, made->cluster_id);
+        restore->config->data_dir, created->member_id, created->cluster_id);
     char when[SR_RFC3339_CHARS];
     output_result(NULL,
                   "  of           cluster %016" PRIx64 ", revision %" PRId64
@@ -193,12 +193,12 @@ static void print_made(const struct restore *restore, const struct sr_restored *
                                                        : sr_plan_time(sr_plan_base(restore->plan)),
                                   when));
     output_result(NULL, "  state hash   ");
-    for (size_t i = 0; made->result.state_hash_is_verified && i < sizeof(made->result.keyed_state);
+    for (size_t i = 0; created->result.state_hash_is_verified && i < sizeof(created->result.keyed_state);
          i++) {
-        output_result(NULL, "%02x", made->result.keyed_state[i]);
+        output_result(NULL, "%02x", created->result.keyed_state[i]);
     }
     output_result(NULL, "%s\n",
-                  made->result.state_hash_is_verified
+                  created->result.state_hash_is_verified
                       ? ", as the manifest says"
                       : "not compared: no manifest has one for this point");
     output_result(
@@ -228,13 +228,13 @@ static void handle_fetch_failure(struct restore *restore, const struct sr_manife
         return;
     }
     suggest_salvage(restore);
-    if (!restore->plan_options.salvage || restore->plan_options.without_count == RESTORE_EXCLUDED_MAX) {
+    if (!restore->plan_options.salvage || restore->plan_options.excluded_count == RESTORE_EXCLUDED_MAX) {
         return;
     }
     restore_print_error(restore->err.text);
-    restore->excluded[restore->plan_options.without_count++] = (struct sr_plan_without){
+    restore->excluded[restore->plan_options.excluded_count++] = (struct sr_plan_exclusion){
         .kind = (enum sr_archive_kind)failed->body->kind, .sequence = failed->body->sequence};
-    restore->plan_options.without = restore->excluded;
+    restore->plan_options.excluded = restore->excluded;
     restore->needs_replan = true;
 }
 
@@ -257,21 +257,21 @@ static int execute_plan(struct restore *restore)
                               .fetched = restore_progress_fetch,
                               .staged = restore_progress_stage,
                               .arg = &progress};
-    struct sr_restored made;
+    struct sr_restored created;
     restore_progress_begin(&progress, "restore", restore->plan);
     int status = sr_restore_fetch(&request, err);
     if (status == SR_OK) {
         fprintf(stderr, "strongroom restore: fetched %.1f MiB, %.1f MiB were there already\n",
                 (double)fetch.fetched_bytes / 1048576, (double)fetch.kept_bytes / 1048576);
-        status = sr_restore_make(&request, &made, err);
+        status = sr_restore_create(&request, &created, err);
     } else {
         handle_fetch_failure(restore, request.failed, status);
     }
     restore_progress_end(&progress);
     if (status == SR_OK) {
         clear_fetched(restore, &fetch);
-        (void)sr_copy_remove(restore->destination.work, NULL);
-        print_made(restore, &made);
+        (void)sr_tree_remove(restore->destination.work, NULL);
+        print_created(restore, &created);
     }
     return status;
 }

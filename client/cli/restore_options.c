@@ -59,14 +59,14 @@ void restore_print_error(const char *text)
     fprintf(stderr, "strongroom restore: %s\n", text);
 }
 
-static int report_misuse(const char *option, const char *value, const char *what)
+static int usage_error(const char *option, const char *value, const char *what)
 {
     fprintf(stderr, "strongroom restore: --%s %s: %s\n", option, value, what);
     return EXIT_USAGE;
 }
 
 /* A whole number from 0 to @max, and nothing else. */
-static bool take_number(const char *value, int64_t max, int64_t *ret)
+static bool parse_number(const char *value, int64_t max, int64_t *ret)
 {
     char *end = NULL;
     errno = 0;
@@ -83,13 +83,13 @@ static int parse_restore_point(struct restore *restore, const char *value)
     int64_t revision = 0;
     restore->plan_options.revision = 0;
     restore->plan_options.time_ms = 0;
-    if (take_number(value, INT64_MAX, &revision) && revision > 0) {
+    if (parse_number(value, INT64_MAX, &revision) && revision > 0) {
         restore->plan_options.revision = revision;
         return EXIT_DONE;
     }
     return sr_rfc3339_parse(value, &restore->plan_options.time_ms) && restore->plan_options.time_ms > 0
                ? EXIT_DONE
-               : report_misuse("at", value,
+               : usage_error("at", value,
                                "this must be a revision, or a time such as 2026-11-23T04:05:06Z");
 }
 
@@ -99,17 +99,17 @@ static int parse_option(struct restore *restore, int option, const char *value)
     case OPTION_AT:
         return parse_restore_point(restore, value);
     case OPTION_BUMP:
-        return take_number(value, INT64_MAX / 4, &restore->bump)
+        return parse_number(value, INT64_MAX / 4, &restore->bump)
                    ? EXIT_DONE
-                   : report_misuse("bump", value, "this must be a whole number");
+                   : usage_error("bump", value, "this must be a whole number");
     case OPTION_KNOWN:
-        return take_number(value, INT64_MAX, &restore->plan_options.revision_min)
+        return parse_number(value, INT64_MAX, &restore->plan_options.revision_min)
                    ? EXIT_DONE
-                   : report_misuse("known", value, "this must be a revision");
+                   : usage_error("known", value, "this must be a revision");
     case OPTION_PARALLEL:
-        return take_number(value, PARALLEL_MAX, &restore->parallel) && restore->parallel > 0
+        return parse_number(value, PARALLEL_MAX, &restore->parallel) && restore->parallel > 0
                    ? EXIT_DONE
-                   : report_misuse("parallel", value, "this must be a number from 1 to 32");
+                   : usage_error("parallel", value, "this must be a number from 1 to 32");
     case OPTION_KEYLESS:
         restore->source.subjects.drops_keyless = true;
         return EXIT_DONE;

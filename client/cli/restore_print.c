@@ -46,8 +46,8 @@ static void print_steps(const struct sr_plan *plan)
 {
     char when[SR_RFC3339_CHARS];
     const Strongroom__Manifest *base = sr_plan_base(plan)->body;
-    output_result(NULL, "reaches      revision %" PRId64 " of %s\n", plan->reach_revision,
-                  sr_rfc3339_text(plan->reach_ms, when));
+    output_result(NULL, "reaches      revision %" PRId64 " of %s\n", plan->newest_revision,
+                  sr_rfc3339_text(plan->newest_ms, when));
     output_result(json_pack("{ss sI sI sI}", "type", "plan", "snapshot", (json_int_t)base->sequence,
                             "revision", (json_int_t)plan->revision, "bytes",
                             (json_int_t)plan->bytes),

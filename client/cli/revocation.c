@@ -15,7 +15,7 @@
 #include "client/cli/certificate.h"
 
 /* Copy the entries of the list at @path, if there is one, and get its number. */
-static int carry_over(X509_CRL *list, const struct issuer *issuer, const char *path,
+static int copy_entries(X509_CRL *list, const struct issuer *issuer, const char *path,
                       long *ret_number, struct sr_err *err)
 {
     if (access(path, F_OK) != 0 && errno == ENOENT) {
@@ -113,7 +113,7 @@ int sr_revocation_write(const struct sr_certificate_request *request, const char
     int status = issuer_open(request, &issuer, err);
     if (status == SR_OK) {
         sr_check(X509_CRL_set_issuer_name(list, X509_get_subject_name(issuer.certificate)) == 1);
-        status = carry_over(list, &issuer, path, &number, err);
+        status = copy_entries(list, &issuer, path, &number, err);
     }
     status = status == SR_OK && revoked != NULL ? add_entry(list, &issuer, revoked, err) : status;
     if (status == SR_OK) {

@@ -49,14 +49,14 @@ void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end)
 }
 
 /* The keys that the last word and the options name. The permission points into @end. */
-static Authpb__Permission name_keys(const struct invocation *call, struct sr_buf *end)
+static Authpb__Permission permission_from_args(const struct command_context *ctx, struct sr_buf *end)
 {
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
-    char *key = call->words[call->word_count - 1];
-    if (call->options.flags != 0) {
-        auth_prefix_end(strongroom_text(call->options.flags & STRONGROOM_PREFIX ? key : ""), end);
+    char *key = ctx->args[ctx->arg_count - 1];
+    if (ctx->options.flags != 0) {
+        auth_prefix_end(strongroom_text(ctx->options.flags & STRONGROOM_PREFIX ? key : ""), end);
     } else {
-        sr_buf_append(end, call->options.end.data, call->options.end.size);
+        sr_buf_append(end, ctx->options.end.data, ctx->options.end.size);
     }
     /* The first of all keys is a zero byte. */
     permission.key =
@@ -65,38 +65,38 @@ static Authpb__Permission name_keys(const struct invocation *call, struct sr_buf
     return permission;
 }
 
-static int grant_permission(struct invocation *call)
+static int grant_permission(struct command_context *ctx)
 {
     unsigned access = 0;
-    while (access < ACCESS_COUNT && strcmp(call->words[1], accesses[access]) != 0) {
+    while (access < ACCESS_COUNT && strcmp(ctx->args[1], accesses[access]) != 0) {
         access++;
     }
     if (access == ACCESS_COUNT) {
-        return output_failure(call->command, EXIT_USAGE, NULL, "say read, write or readwrite");
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "say read, write or readwrite");
     }
     struct sr_buf end = {0};
-    Authpb__Permission permission = name_keys(call, &end);
+    Authpb__Permission permission = permission_from_args(ctx, &end);
     Etcdserverpb__AuthRoleGrantPermissionRequest request =
         ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
     permission.permtype = access;
-    request.name = call->words[0];
+    request.name = ctx->args[0];
     request.perm = &permission;
     int code =
-        auth_change(call, AUTH_SERVICE "RoleGrantPermission", &request.base, "has the permission");
+        auth_change(ctx, AUTH_SERVICE "RoleGrantPermission", &request.base, "has the permission");
     sr_buf_close(&end);
     return code;
 }
 
-static int revoke_permission(struct invocation *call)
+static int revoke_permission(struct command_context *ctx)
 {
     struct sr_buf end = {0};
-    Authpb__Permission permission = name_keys(call, &end);
+    Authpb__Permission permission = permission_from_args(ctx, &end);
     Etcdserverpb__AuthRoleRevokePermissionRequest request =
         ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
-    request.role = call->words[0];
+    request.role = ctx->args[0];
     request.key = permission.key;
     request.range_end = permission.range_end;
-    int code = auth_change(call, AUTH_SERVICE "RoleRevokePermission", &request.base,
+    int code = auth_change(ctx, AUTH_SERVICE "RoleRevokePermission", &request.base,
                            "no longer has the permission");
     sr_buf_close(&end);
     return code;
@@ -145,13 +145,13 @@ static void print_permission(struct output_table *table, const Authpb__Permissio
     }
 }
 
-static int get_role(struct invocation *call)
+static int get_role(struct command_context *ctx)
 {
     static const char *const titles[] = {"KEY", "ACCESS", "RANGE"};
     Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
-    request.role = call->words[0];
+    request.role = ctx->args[0];
     const Etcdserverpb__AuthRoleGetResponse *response =
-        invocation_ask(call, AUTH_SERVICE "RoleGet", REMOTE_READ, &request.base,
+        command_call(ctx, AUTH_SERVICE "RoleGet", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_role_get_response__descriptor);
     struct output_table table = {0};
     if (!output_is_json()) {
@@ -164,25 +164,25 @@ static int get_role(struct invocation *call)
     return EXIT_DONE;
 }
 
-static int add_role(struct invocation *call)
+static int add_role(struct command_context *ctx)
 {
     Etcdserverpb__AuthRoleAddRequest request = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
-    request.name = call->words[0];
-    return auth_change(call, AUTH_SERVICE "RoleAdd", &request.base, "is added");
+    request.name = ctx->args[0];
+    return auth_change(ctx, AUTH_SERVICE "RoleAdd", &request.base, "is added");
 }
 
-static int delete_role(struct invocation *call)
+static int delete_role(struct command_context *ctx)
 {
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
-    request.role = call->words[0];
-    return auth_change(call, AUTH_SERVICE "RoleDelete", &request.base, "is deleted");
+    request.role = ctx->args[0];
+    return auth_change(ctx, AUTH_SERVICE "RoleDelete", &request.base, "is deleted");
 }
 
-static int list_roles(struct invocation *call)
+static int list_roles(struct command_context *ctx)
 {
     Etcdserverpb__AuthRoleListRequest request = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
     const Etcdserverpb__AuthRoleListResponse *response =
-        invocation_ask(call, AUTH_SERVICE "RoleList", REMOTE_READ, &request.base,
+        command_call(ctx, AUTH_SERVICE "RoleList", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_role_list_response__descriptor);
     return auth_print_names("roles", response->roles, response->n_roles);
 }
@@ -197,5 +197,5 @@ int command_role(int argc, char **argv)
         {"revoke-permission", 2, 2, "prefix from-key end", revoke_permission},
         {"list", 0, 0, "", list_roles},
         {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

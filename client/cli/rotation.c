@@ -50,7 +50,7 @@ static void print_help(void)
 
 /* The work with one member. */
 struct member_call {
-    struct invocation *call;
+    struct command_context *ctx;
     struct sr_remote remote;
     struct sr_err err;
     struct output_table table; /* of all members */
@@ -101,43 +101,43 @@ static void print_active_key(const Keys *keys, const char *kind)
                   key->fingerprint);
 }
 
-static bool is_selected(const struct invocation *call, const Members *members, const Member *member)
+static bool is_selected(const struct command_context *ctx, const Members *members, const Member *member)
 {
-    for (int i = 0; i < call->word_count; i++) {
-        if (members_find(members, call->words[i]) == member) {
+    for (int i = 0; i < ctx->arg_count; i++) {
+        if (members_find(members, ctx->args[i]) == member) {
             return true;
         }
     }
-    return call->word_count == 0 && member->n_client_urls > 0 &&
+    return ctx->arg_count == 0 && member->n_client_urls > 0 &&
            (members->epoch == 0 || member->feature_level > 0);
 }
 
 /* Do @work with the members that the words name, or with all. Returns the exit code. */
 static int for_each_member(struct member_call *member_call, bool (*work)(struct member_call *member_call))
 {
-    struct invocation *call = member_call->call;
-    int code = sr_remote_open(&call->remote, call->command);
+    struct command_context *ctx = member_call->ctx;
+    int code = sr_remote_open(&ctx->remote, ctx->command);
     if (code != EXIT_DONE) {
         return code;
     }
-    const Members *members = members_fetch(&call->remote, &member_call->err);
-    while (members == NULL && call->remote.code == STRONGROOM_UNAVAILABLE &&
+    const Members *members = members_fetch(&ctx->remote, &member_call->err);
+    while (members == NULL && ctx->remote.code == STRONGROOM_UNAVAILABLE &&
            sr_clock_monotonic_ns() < member_call->restart_deadline_ns) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
-        members = members_fetch(&call->remote, &member_call->err);
+        members = members_fetch(&ctx->remote, &member_call->err);
     }
-    for (int i = 0; members != NULL && i < call->word_count; i++) {
-        members = members_need(members, call->words[i], &member_call->err) == NULL ? NULL : members;
+    for (int i = 0; members != NULL && i < ctx->arg_count; i++) {
+        members = members_require(members, ctx->args[i], &member_call->err) == NULL ? NULL : members;
     }
     if (members == NULL) {
-        return sr_remote_fail(&call->remote, &member_call->err);
+        return sr_remote_fail(&ctx->remote, &member_call->err);
     }
     for (size_t i = 0; i < members->n_members; i++) {
         const Member *member = members->members[i];
-        if (!is_selected(call, members, member)) {
+        if (!is_selected(ctx, members, member)) {
             continue;
         }
-        sr_remote_open_like(&member_call->remote, &call->remote);
+        sr_remote_open_like(&member_call->remote, &ctx->remote);
         sr_remote_redirect(&member_call->remote, member->client_urls, member->n_client_urls);
         if (!work(member_call)) {
             sr_err_prefix(&member_call->err, "%s", member_name(member));
@@ -191,9 +191,9 @@ static bool list_one(struct member_call *member_call)
     return keys != NULL;
 }
 
-static int list_keys(struct invocation *call)
+static int list_keys(struct command_context *ctx)
 {
-    struct member_call member_call = {.call = call};
+    struct member_call member_call = {.ctx = ctx};
     int code = for_each_member(&member_call, list_one);
     output_table_close(&member_call.table);
     return code;
@@ -212,9 +212,9 @@ static bool rewrap_one(struct member_call *member_call)
     return keys != NULL;
 }
 
-static int rewrap_keys(struct invocation *call)
+static int rewrap_keys(struct command_context *ctx)
 {
-    return for_each_member(&(struct member_call){.call = call}, rewrap_one);
+    return for_each_member(&(struct member_call){.ctx = ctx}, rewrap_one);
 }
 
 /* ---- rotate ---- */
@@ -231,25 +231,25 @@ static bool rotate_one(struct member_call *member_call)
     return keys != NULL;
 }
 
-static int rotate_keys(struct invocation *call)
+static int rotate_keys(struct command_context *ctx)
 {
     Strongroom__V1__KeyRotateRequest request = STRONGROOM__V1__KEY_ROTATE_REQUEST__INIT;
-    request.kind = *call->words++;
-    call->word_count--;
+    request.kind = *ctx->args++;
+    ctx->arg_count--;
     if (strcmp(request.kind, "data") == 0) {
-        return for_each_member(&(struct member_call){.call = call}, rotate_one);
+        return for_each_member(&(struct member_call){.ctx = ctx}, rotate_one);
     }
     if (strcmp(request.kind, "archive") != 0) {
-        return output_failure(call->command, EXIT_USAGE,
+        return output_failure(ctx->command, EXIT_USAGE,
                               "a master key changes with `strongroom key rewrap`, recovery keys "
                               "with offsite.recovery_keys",
                               "say data or archive");
     }
-    if (call->word_count > 0) {
-        return output_failure(call->command, EXIT_USAGE, NULL,
+    if (ctx->arg_count > 0) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "all members have the same archive secret: name none");
     }
-    print_active_key(invocation_ask(call, SERVICE "Rotate", REMOTE_CHANGE, &request.base,
+    print_active_key(command_call(ctx, SERVICE "Rotate", REMOTE_CHANGE, &request.base,
                             &strongroom__v1__key_list_response__descriptor),
              request.kind);
     return EXIT_DONE;
@@ -274,7 +274,7 @@ static bool wait_for_one(struct member_call *member_call)
             sr_err_set(&member_call->err, SR_TIMEOUT, "data key %u of %s is %s, %u%% resealed%s%s",
                        previous->id, keys->node, previous->state, previous->percent,
                        previous->blocked_reason[0] == 0 ? "" : ": ", previous->blocked_reason);
-            member_call->remote.advice = "the node goes on by itself: wait again";
+            member_call->remote.hint = "the node goes on by itself: wait again";
         } else if (member_call->remote.code != STRONGROOM_UNAVAILABLE &&
                    member_call->remote.code != STRONGROOM_TIMEOUT) {
             return false; /* otherwise it is restarting */
@@ -296,12 +296,12 @@ static bool wait_for_one(struct member_call *member_call)
     }
 }
 
-static int wait_for_keys(struct invocation *call)
+static int wait_for_keys(struct command_context *ctx)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    struct member_call member_call = {.call = call, .restart_deadline_ns = now_ns + START_S * SECOND_NS};
+    struct member_call member_call = {.ctx = ctx, .restart_deadline_ns = now_ns + START_S * SECOND_NS};
     member_call.deadline_ns =
-        call->wait_seconds == 0 ? UINT64_MAX : now_ns + (uint64_t)call->wait_seconds * SECOND_NS;
+        ctx->wait_seconds == 0 ? UINT64_MAX : now_ns + (uint64_t)ctx->wait_seconds * SECOND_NS;
     return for_each_member(&member_call, wait_for_one);
 }
 
@@ -312,5 +312,5 @@ int command_key(int argc, char **argv)
                                             {"rotate", 1, 1 + SR_MEMBERS_MAX, "", rotate_keys},
                                             {"wait", 0, SR_MEMBERS_MAX, "for", wait_for_keys},
                                             {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -188,7 +188,7 @@ static int create_backup(struct arguments *arguments, struct sr_err *err)
     Strongroom__V1__BackupCreateRequest request = STRONGROOM__V1__BACKUP_CREATE_REQUEST__INIT;
     const Strongroom__V1__BackupCreateResponse *response =
         (const Strongroom__V1__BackupCreateResponse *)sr_remote_call(
-            &arguments->remote, "BackupCreate", REMOTE_WHERE_ABLE, &request.base,
+            &arguments->remote, "BackupCreate", REMOTE_ANY_CAPABLE, &request.base,
             &strongroom__v1__backup_create_response__descriptor, NULL, err);
     if (response == NULL) {
         return EXIT_FAILED;

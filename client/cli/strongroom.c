@@ -22,9 +22,9 @@ static void print_version_help(void)
           stdout);
 }
 
-static int print_version(struct invocation *call)
+static int print_version(struct command_context *ctx)
 {
-    (void)call;
+    (void)ctx;
     output_result(json_pack("{ss}", "version", STRONGROOM_VERSION),
                   "strongroom " STRONGROOM_VERSION "\n");
     return EXIT_DONE;
@@ -33,7 +33,7 @@ static int print_version(struct invocation *call)
 static int command_version(int argc, char **argv)
 {
     static const struct action actions[] = {{NULL, 0, 0, "", print_version}, {0}};
-    return invocation_run(argc, argv, print_version_help, actions);
+    return command_run(argc, argv, print_version_help, actions);
 }
 
 /* A row here gives a command its line in the help, its man page and its completion. */
@@ -59,7 +59,7 @@ const struct command commands[] = {
     {"init", command_init, "write the configuration, keys and certificates of a new cluster"},
     {"key", command_key, "list and change master keys, data keys and the archive secret"},
     {"keygen", command_keygen, "make a master key for a node"},
-    {"pki", command_pki, "make a certificate authority, and certificates for nodes and clients"},
+    {"pki", command_cert, "make a certificate authority, and certificates for nodes and clients"},
     {"status", command_status,
      "print the leader, the members, and how many zones the cluster can lose"},
     {"member", command_member, "list, add, remove, update or promote members"},
@@ -141,9 +141,9 @@ static int reject_command(const char *word)
     for (const struct command *command = commands; command->name != NULL; command++) {
         suggestion_add(&suggestion, "strongroom ", command->name);
     }
-    const char *advice = suggestion.text[0] != 0 ? suggestion.text : NULL;
+    const char *hint = suggestion.text[0] != 0 ? suggestion.text : NULL;
     return output_failure("strongroom", EXIT_USAGE,
-                          *word == '-' ? "put options after the command" : advice,
+                          *word == '-' ? "put options after the command" : hint,
                           "unknown command: %s", word);
 }
 

@@ -29,41 +29,41 @@ int64_t supervisor_now_ms(void)
     return now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-static _Noreturn void supervise(struct supervisor_shared *shared, pid_t parent, const char *who,
+static _Noreturn void supervise(struct supervisor_shared *shared, pid_t parent, const char *command,
                                 char **argv, const sigset_t *blocked)
 {
-    struct job job;
+    struct child child;
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
-    job_start(&job, who, argv, blocked);
+    child_start(&child, command, argv, blocked);
     setsid();
     prctl(PR_SET_NAME, "lock-supervisor");
     (void)close_range(0, ~0U, 0); /* connections and pipes must close with their users */
     for (bool is_killing = false;;) {
-        bool has_processes = job_reap(&job);
-        if (job.pid == 0) {
-            shared->exit_code = job.exit_code;
+        bool has_processes = child_reap(&child);
+        if (child.pid == 0) {
+            shared->exit_code = child.exit_code;
         }
         if (!has_processes) {
             _exit(0);
         }
         if (!is_killing && (getppid() != parent || supervisor_now_ms() >= shared->deadline_ms)) {
             is_killing = true;
-            shared->has_expired = job.pid > 0;
+            shared->has_expired = child.pid > 0;
         }
         if (is_killing) {
-            job_signal(&job, SIGKILL, 0);
+            child_signal(&child, SIGKILL, 0);
         }
         siginfo_t info;
         int number = sigtimedwait(&all, &info, &(struct timespec){.tv_nsec = POLL_MS * 1000000L});
-        if (number > 0 && number != SIGCHLD && info.si_pid == parent && job.pid > 0) {
-            kill(job.pid, number);
+        if (number > 0 && number != SIGCHLD && info.si_pid == parent && child.pid > 0) {
+            kill(child.pid, number);
         }
     }
 }
 
-bool supervisor_start(struct supervisor *supervisor, const char *who, char **argv,
+bool supervisor_start(struct supervisor *supervisor, const char *command, char **argv,
                       const sigset_t *blocked, int64_t deadline_ms)
 {
     struct supervisor_shared *shared =
@@ -78,7 +78,7 @@ bool supervisor_start(struct supervisor *supervisor, const char *who, char **arg
     pid_t parent = getpid();
     pid_t pid = fork();
     if (pid == 0) {
-        supervise(shared, parent, who, argv, blocked);
+        supervise(shared, parent, command, argv, blocked);
     }
     *supervisor = (struct supervisor){.process.pid = pid > 0 ? pid : 0, .shared = shared};
     return pid > 0;

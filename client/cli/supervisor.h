@@ -10,7 +10,7 @@
 #include "client/cli/job.h"
 
 struct supervisor {
-    struct job process; /* the supervisor: it forwards signals from this process to the command */
+    struct child process; /* the supervisor: it forwards signals from this process to the command */
     struct supervisor_shared *shared; /* mapped until this process exits */
 };
 
@@ -18,7 +18,7 @@ struct supervisor {
 int64_t supervisor_now_ms(void);
 /* Start @argv as job_start does, to be killed at @deadline_ms. False:
  * nothing was started, and errno says why. */
-bool supervisor_start(struct supervisor *supervisor, const char *who, char **argv,
+bool supervisor_start(struct supervisor *supervisor, const char *command, char **argv,
                       const sigset_t *blocked, int64_t deadline_ms);
 /* Move the deadline to @deadline_ms, if that is later. */
 void supervisor_extend(struct supervisor *supervisor, int64_t deadline_ms);

@@ -69,15 +69,15 @@ void text_print(struct strongroom_bytes bytes, bool keeps_lines)
     sr_buf_close(&text);
 }
 
-bool text_to_number(const char *text, int64_t least, int64_t most, int64_t *ret)
+bool text_to_number(const char *text, int64_t min, int64_t max, int64_t *ret)
 {
     char *end = NULL;
     errno = 0;
     *ret = strtoll(text, &end, 10);
-    return errno == 0 && end != text && *end == 0 && *ret >= least && *ret <= most;
+    return errno == 0 && end != text && *end == 0 && *ret >= min && *ret <= max;
 }
 
-bool text_to_seconds(const char *text, int64_t most, int64_t *ret)
+bool text_to_seconds(const char *text, int64_t max, int64_t *ret)
 {
     static const char units[] = "smhd";
     static const int64_t seconds[] = {1, 60, 3600, 86400};
@@ -89,7 +89,7 @@ bool text_to_seconds(const char *text, int64_t most, int64_t *ret)
         return false;
     }
     snprintf(digits, sizeof(digits), "%.*s", (int)size - (unit != NULL), text);
-    if (!text_to_number(digits, 1, most / factor, ret)) {
+    if (!text_to_number(digits, 1, max / factor, ret)) {
         return false;
     }
     *ret *= factor;

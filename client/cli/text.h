@@ -19,11 +19,11 @@ void text_print(struct strongroom_bytes bytes, bool keeps_lines);
 #define TEXT_SIZE_CHARS 24
 /* Write @bytes with a unit, as "1.5 MiB". Returns @out. */
 const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS]);
-/* Read all of @text as a decimal number from @least to @most. False: it is none. */
-bool text_to_number(const char *text, int64_t least, int64_t most, int64_t *ret);
-/* Read all of @text as a duration from 1 to @most seconds: a number, optionally followed by s, m,
+/* Read all of @text as a decimal number from @min to @max. False: it is none. */
+bool text_to_number(const char *text, int64_t min, int64_t max, int64_t *ret);
+/* Read all of @text as a duration from 1 to @max seconds: a number, optionally followed by s, m,
  * h, or d. False: it is none. */
-bool text_to_seconds(const char *text, int64_t most, int64_t *ret);
+bool text_to_seconds(const char *text, int64_t max, int64_t *ret);
 /* The number of characters to insert, delete, or replace to turn @a into @b (Levenshtein); SIZE_MAX
  * if @b has more than 63. */
 size_t text_distance(const char *a, const char *b);

@@ -50,7 +50,7 @@ static const size_t argument_counts[] = {4, 0, 0, 2, 1, 1, 1, 1};
 struct script {
     json_t *words;     /* strings of any bytes */
     size_t at;         /* the keyword that is being read */
-    enum keyword part; /* IF, THEN or ELSE */
+    enum keyword branch; /* IF, THEN or ELSE */
     int64_t lease;
     struct strongroom_txn *txn;
     enum keyword operations[2][SR_TXN_OPS_MAX]; /* of THEN, and of ELSE */
@@ -84,18 +84,18 @@ static int split_words(struct sr_bytes text, json_t *words, struct sr_err *err)
     return json_array_size(words) > 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the input is empty");
 }
 
-static int read_words(const struct invocation *call, json_t *words, struct sr_err *err)
+static int read_words(const struct command_context *ctx, json_t *words, struct sr_err *err)
 {
-    for (int i = 0; i < call->word_count; i++) {
-        json_array_append_new(words, json_string_nocheck(call->words[i]));
+    for (int i = 0; i < ctx->arg_count; i++) {
+        json_array_append_new(words, json_string_nocheck(ctx->args[i]));
     }
-    if (call->word_count > 0) {
-        return call->file == NULL
+    if (ctx->arg_count > 0) {
+        return ctx->file == NULL
                    ? SR_OK
                    : sr_err_set(err, SR_INVALID, "arguments and --file exclude each other");
     }
     struct sr_buf text = {0};
-    int status = input_read(call->file, TEXT_BYTES_MAX, &text, err);
+    int status = input_read(ctx->file, TEXT_BYTES_MAX, &text, err);
     if (status == SR_OK) {
         status = split_words((struct sr_bytes){text.data, text.size}, words, err);
     }
@@ -150,14 +150,14 @@ static const char *add_operation(struct script *script, enum keyword keyword)
     struct strongroom_bytes key = word_at(script, 1);
     struct strongroom_options options = {
         .flags = keyword == RANGE || keyword == DEL_PREFIX ? STRONGROOM_PREFIX : 0};
-    bool is_else = script->part == ELSE;
+    bool is_else = script->branch == ELSE;
     if (key.size == 0 && keyword != RANGE) {
         return "the key is empty";
     }
     if (script->counts[is_else] == SR_TXN_OPS_MAX) {
         return "a branch has more than 128 operations";
     }
-    script->part = is_else ? ELSE : THEN;
+    script->branch = is_else ? ELSE : THEN;
     script->operations[is_else][script->counts[is_else]++] = keyword;
     if (keyword == PUT) {
         options.lease = script->lease;
@@ -178,16 +178,16 @@ static const char *add_clause(struct script *script, enum keyword keyword)
     if (keyword > ELSE) {
         return add_operation(script, keyword);
     }
-    if (keyword == IF && script->part == IF) {
+    if (keyword == IF && script->branch == IF) {
         return add_condition(script);
     }
-    if (keyword <= script->part) {
+    if (keyword <= script->branch) {
         return "the order is if, then, else";
     }
     if (keyword == ELSE) {
         strongroom_txn_else(script->txn);
     }
-    script->part = keyword;
+    script->branch = keyword;
     return NULL;
 }
 
@@ -200,10 +200,10 @@ static int build_txn(struct script *script, struct sr_err *err)
                               "word %zu is not if, then, else, put, get, range, del or del-prefix",
                               script->at + 1);
         }
-        const char *fault = add_clause(script, keyword);
-        if (fault != NULL) {
+        const char *error = add_clause(script, keyword);
+        if (error != NULL) {
             return sr_err_set(err, SR_INVALID, "word %zu, %s: %s", script->at + 1,
-                              keywords[keyword], fault);
+                              keywords[keyword], error);
         }
         script->at += 1 + argument_counts[keyword];
     }
@@ -222,15 +222,15 @@ static json_t *response_json(enum keyword keyword, const struct strongroom_respo
                      keyword >= DEL ? json_integer(response->count) : NULL);
 }
 
-static int commit_txn(struct invocation *call, const struct script *script)
+static int commit_txn(struct command_context *ctx, const struct script *script)
 {
-    struct strongroom *client = invocation_client(call);
-    call->options.lease = 0;
-    if (strongroom_commit(client, script->txn, &call->options, invocation_result(call)) !=
+    struct strongroom *client = command_client(ctx);
+    ctx->options.lease = 0;
+    if (strongroom_commit(client, script->txn, &ctx->options, command_result(ctx)) !=
         STRONGROOM_OK) {
-        return invocation_fail(call);
+        return command_fail(ctx);
     }
-    const struct strongroom_result *result = call->result;
+    const struct strongroom_result *result = ctx->result;
     bool is_else = !result->succeeded;
     json_t *responses = json_array();
     struct output_table table = {0};
@@ -252,14 +252,14 @@ static int commit_txn(struct invocation *call, const struct script *script)
     return is_else ? EXIT_CONFLICT : EXIT_DONE;
 }
 
-static int run_txn(struct invocation *call)
+static int run_txn(struct command_context *ctx)
 {
     struct script script = {
-        .words = json_array(), .lease = call->options.lease, .txn = strongroom_txn_new()};
+        .words = json_array(), .lease = ctx->options.lease, .txn = strongroom_txn_new()};
     struct sr_err err = {0};
-    int code = read_words(call, script.words, &err) == SR_OK && build_txn(&script, &err) == SR_OK
-                   ? commit_txn(call, &script)
-                   : output_failure(call->command, EXIT_USAGE, NULL, "%s", err.text);
+    int code = read_words(ctx, script.words, &err) == SR_OK && build_txn(&script, &err) == SR_OK
+                   ? commit_txn(ctx, &script)
+                   : output_failure(ctx->command, EXIT_USAGE, NULL, "%s", err.text);
     strongroom_txn_free(script.txn);
     json_decref(script.words);
     return code;
@@ -269,5 +269,5 @@ int command_txn(int argc, char **argv)
 {
     static const struct action actions[] = {{NULL, 0, INT_MAX, "file lease fence repeat", run_txn},
                                             {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -44,11 +44,11 @@ static int unseal(const struct sr_config *config)
     char note[SR_SEAL_NOTE_BYTES];
     const char *dir = config->data_dir;
     int fd = sr_unseal_socket(dir, false);
-    for (int i = 0; i < TRIES && fd < 0 && fd != -EACCES && sr_seal_is_marked(dir, note); i++) {
+    for (int i = 0; i < TRIES && fd < 0 && fd != -EACCES && sr_seal_marker_read(dir, note); i++) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
         fd = sr_unseal_socket(dir, false);
     }
-    if (fd == -ENOENT && !sr_seal_is_marked(dir, note) && access(dir, W_OK) == 0 &&
+    if (fd == -ENOENT && !sr_seal_marker_read(dir, note) && access(dir, W_OK) == 0 &&
         sr_datadir_is_locked(dir)) {
         return report_done(config, false);
     }

@@ -39,13 +39,13 @@ static void print_help(void)
 }
 
 /* Returns secret memory of INPUT_PASSWORD_BYTES. NULL: it failed, which is told. */
-static char *read_new_password(const struct invocation *call)
+static char *read_new_password(const struct command_context *ctx)
 {
     struct sr_err err = {0};
     char *password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
     const char *given = getenv(VARIABLE);
-    int status = input_password(call->file, VARIABLE, "New password", password, &err);
-    if (status == SR_OK && call->file == NULL && (given == NULL || *given == 0)) {
+    int status = input_password(ctx->file, VARIABLE, "New password", password, &err);
+    if (status == SR_OK && ctx->file == NULL && (given == NULL || *given == 0)) {
         char *again = sr_secret_alloc(INPUT_PASSWORD_BYTES);
         status = input_password(NULL, NULL, "The same again", again, &err);
         if (status == SR_OK && strcmp(password, again) != 0) {
@@ -57,97 +57,97 @@ static char *read_new_password(const struct invocation *call)
         return password;
     }
     sr_secret_free(password, INPUT_PASSWORD_BYTES);
-    output_failure(call->command, EXIT_USAGE,
+    output_failure(ctx->command, EXIT_USAGE,
                    "type it at a terminal, or use --new-password-file or " VARIABLE, "%s",
                    err.text);
     return NULL;
 }
 
-static int add_user(struct invocation *call)
+static int add_user(struct command_context *ctx)
 {
-    if (call->no_password && call->file != NULL) {
-        return output_failure(call->command, EXIT_USAGE, NULL,
+    if (ctx->no_password && ctx->file != NULL) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "--no-password and --new-password-file exclude each other");
     }
-    if (!call->no_password && strchr(call->words[0], ':') != NULL) { /* as etcdctl takes it */
-        return output_failure(call->command, EXIT_USAGE, NULL,
+    if (!ctx->no_password && strchr(ctx->args[0], ':') != NULL) { /* as etcdctl takes it */
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
                               "NAME:PASSWORD is refused: others can see command lines");
     }
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
-    options.no_password = call->no_password;
-    request.name = call->words[0];
+    options.no_password = ctx->no_password;
+    request.name = ctx->args[0];
     request.options = &options;
     request.password =
-        call->no_password ? sr_secret_alloc(INPUT_PASSWORD_BYTES) : read_new_password(call);
+        ctx->no_password ? sr_secret_alloc(INPUT_PASSWORD_BYTES) : read_new_password(ctx);
     int code = request.password == NULL
                    ? EXIT_USAGE
-                   : auth_change(call, AUTH_SERVICE "UserAdd", &request.base, "is added");
+                   : auth_change(ctx, AUTH_SERVICE "UserAdd", &request.base, "is added");
     sr_secret_free(request.password, INPUT_PASSWORD_BYTES);
     return code;
 }
 
-static int change_password(struct invocation *call)
+static int change_password(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserChangePasswordRequest request =
         ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
-    request.name = call->words[0];
-    request.password = read_new_password(call);
+    request.name = ctx->args[0];
+    request.password = read_new_password(ctx);
     int code = request.password == NULL ? EXIT_USAGE
-                                        : auth_change(call, AUTH_SERVICE "UserChangePassword",
+                                        : auth_change(ctx, AUTH_SERVICE "UserChangePassword",
                                                       &request.base, "has the new password");
     sr_secret_free(request.password, INPUT_PASSWORD_BYTES);
     return code;
 }
 
-static int grant_role(struct invocation *call)
+static int grant_role(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserGrantRoleRequest request =
         ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
-    request.user = call->words[0];
-    request.role = call->words[1];
-    return auth_change(call, AUTH_SERVICE "UserGrantRole", &request.base, "has the role");
+    request.user = ctx->args[0];
+    request.role = ctx->args[1];
+    return auth_change(ctx, AUTH_SERVICE "UserGrantRole", &request.base, "has the role");
 }
 
-static int revoke_role(struct invocation *call)
+static int revoke_role(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserRevokeRoleRequest request =
         ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
-    request.name = call->words[0];
-    request.role = call->words[1];
-    return auth_change(call, AUTH_SERVICE "UserRevokeRole", &request.base,
+    request.name = ctx->args[0];
+    request.role = ctx->args[1];
+    return auth_change(ctx, AUTH_SERVICE "UserRevokeRole", &request.base,
                        "no longer has the role");
 }
 
-static int get_user(struct invocation *call)
+static int get_user(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
-    request.name = call->words[0];
+    request.name = ctx->args[0];
     const Etcdserverpb__AuthUserGetResponse *response =
-        invocation_ask(call, AUTH_SERVICE "UserGet", REMOTE_READ, &request.base,
+        command_call(ctx, AUTH_SERVICE "UserGet", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_user_get_response__descriptor);
     return auth_print_names("roles", response->roles, response->n_roles);
 }
 
-static int delete_user(struct invocation *call)
+static int delete_user(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
-    request.name = call->words[0];
-    return auth_change(call, AUTH_SERVICE "UserDelete", &request.base, "is deleted");
+    request.name = ctx->args[0];
+    return auth_change(ctx, AUTH_SERVICE "UserDelete", &request.base, "is deleted");
 }
 
-static int unlock_user(struct invocation *call)
+static int unlock_user(struct command_context *ctx)
 {
     Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
-    request.name = call->words[0];
-    return auth_change(call, "UserUnlock", &request.base, "can log in");
+    request.name = ctx->args[0];
+    return auth_change(ctx, "UserUnlock", &request.base, "can log in");
 }
 
-static int list_users(struct invocation *call)
+static int list_users(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
     const Etcdserverpb__AuthUserListResponse *response =
-        invocation_ask(call, AUTH_SERVICE "UserList", REMOTE_READ, &request.base,
+        command_call(ctx, AUTH_SERVICE "UserList", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_user_list_response__descriptor);
     return auth_print_names("users", response->users, response->n_users);
 }
@@ -164,5 +164,5 @@ int command_user(int argc, char **argv)
         {"unlock", 1, 1, "", unlock_user},
         {"list", 0, 0, "", list_users},
         {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

@@ -62,7 +62,7 @@ static void print_help(void)
 
 /* ---- The command line ---- */
 
-static bool take_number(const char *name, const char *value, int64_t max, int64_t *ret)
+static bool parse_number(const char *name, const char *value, int64_t max, int64_t *ret)
 {
     char *end = NULL;
     long long number = strtoll(value, &end, 10); /* LLONG_MAX if it is too large */
@@ -75,7 +75,7 @@ static bool take_number(const char *name, const char *value, int64_t max, int64_
     return true;
 }
 
-static int take_option(struct arguments *arguments, int option, const char *value)
+static int parse_option(struct arguments *arguments, int option, const char *value)
 {
     switch (option) {
     case OPTION_RECOVERY_KEY:
@@ -85,10 +85,10 @@ static int take_option(struct arguments *arguments, int option, const char *valu
         arguments->config_path = value;
         return EXIT_DONE;
     case OPTION_KNOWN:
-        return take_number("known", value, INT64_MAX - 1, &arguments->min_revision) ? EXIT_DONE
+        return parse_number("known", value, INT64_MAX - 1, &arguments->min_revision) ? EXIT_DONE
                                                                              : EXIT_USAGE;
     case OPTION_PARALLEL:
-        return take_number("parallel", value, PARALLEL_MAX, &arguments->parallel) ? EXIT_DONE
+        return parse_number("parallel", value, PARALLEL_MAX, &arguments->parallel) ? EXIT_DONE
                                                                                   : EXIT_USAGE;
     default:
         return source_parse_option(&arguments->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
@@ -108,7 +108,7 @@ static int parse_options(int argc, char **argv, struct arguments *arguments)
         {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || take_option(arguments, option, optarg) != EXIT_DONE) {
+        if (option == '?' || parse_option(arguments, option, optarg) != EXIT_DONE) {
             return EXIT_USAGE;
         }
     }
@@ -126,16 +126,16 @@ static void clear_line(const struct arguments *arguments)
     fputs(arguments->terminal ? "\r\033[K" : "", stderr);
 }
 
-static void on_archive(void *arg, const struct sr_manifest *manifest, const char *fault)
+static void on_archive(void *arg, const struct sr_manifest *manifest, const char *error)
 {
     struct arguments *arguments = arg;
     const Strongroom__Manifest *body = manifest->body;
     char when[SR_RFC3339_CHARS];
     clear_line(arguments);
-    if (fault != NULL) {
+    if (error != NULL) {
         output_result(
-            json_pack("{ss ss ss}", "type", "fault", "object", body->object, "fault", fault),
-            "BAD  %s: %s\n", body->object, fault);
+            json_pack("{ss ss ss}", "type", "fault", "object", body->object, "fault", error),
+            "BAD  %s: %s\n", body->object, error);
     } else if (body->kind == SR_ARCHIVE_FULL) {
         output_result(NULL, "good snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
                       body->sequence, body->until_revision,

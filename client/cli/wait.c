@@ -77,7 +77,7 @@ static int poll_cluster(struct wait *wait)
     sr_arena_reset(&wait->remote.arena);
     const Members *members = members_fetch(&wait->remote, &wait->reason);
     const Member *member =
-        members == NULL ? NULL : members_need(members, wait->member, &wait->reason);
+        members == NULL ? NULL : members_require(members, wait->member, &wait->reason);
     if (member == NULL) {
         return SR_AGAIN;
     }

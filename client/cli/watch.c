@@ -33,11 +33,11 @@ static void print_event(const struct strongroom_event *event)
         return;
     }
     printf("%" PRId64 "\t", event->record.mod_revision);
-    output_colour(stdout, event->is_delete ? OUTPUT_RED : OUTPUT_GREEN);
+    output_color(stdout, event->is_delete ? OUTPUT_RED : OUTPUT_GREEN);
     printf("%s\t", type);
-    output_colour(stdout, OUTPUT_CYAN);
+    output_color(stdout, OUTPUT_CYAN);
     text_print(event->record.key, false);
-    output_colour(stdout, OUTPUT_PLAIN);
+    output_color(stdout, OUTPUT_PLAIN);
     putchar('\t');
     text_print(event->record.value, false);
     if (event->previous.version > 0) {
@@ -47,36 +47,36 @@ static void print_event(const struct strongroom_event *event)
     putchar('\n');
 }
 
-static int watch_keys(struct invocation *call)
+static int watch_keys(struct command_context *ctx)
 {
     const struct strongroom_options forever = {.timeout_ms = STRONGROOM_FOREVER};
-    int64_t left = call->options.limit > 0 ? call->options.limit : INT64_MAX;
-    call->options.limit = 0;
-    struct strongroom *client = invocation_client(call);
-    enum strongroom_code code = strongroom_watch(client, invocation_word(call, 0), &call->stream,
-                                                 &call->options, invocation_result(call));
+    int64_t left = ctx->options.limit > 0 ? ctx->options.limit : INT64_MAX;
+    ctx->options.limit = 0;
+    struct strongroom *client = command_client(ctx);
+    enum strongroom_code code = strongroom_watch(client, command_arg(ctx, 0), &ctx->stream,
+                                                 &ctx->options, command_result(ctx));
     if (code == STRONGROOM_OK && output_is_terminal()) {
         fprintf(stderr, "watching after revision %" PRId64 "; end with Ctrl-C\n",
-                call->result->revision);
+                ctx->result->revision);
     }
     while (code == STRONGROOM_OK && left > 0 && fflush(stdout) == 0) {
-        code = strongroom_next(call->stream, &forever, invocation_result(call));
-        for (size_t i = 0; i < call->result->event_count && left > 0; i++, left--) {
-            print_event(&call->result->events[i]);
+        code = strongroom_next(ctx->stream, &forever, command_result(ctx));
+        for (size_t i = 0; i < ctx->result->event_count && left > 0; i++, left--) {
+            print_event(&ctx->result->events[i]);
         }
     }
     if (code == STRONGROOM_COMPACTED) {
-        return output_failure(call->command, EXIT_FAILED,
+        return output_failure(ctx->command, EXIT_FAILED,
                               "read the records anew with `strongroom range`, and watch from there",
                               "the history is compacted: it begins at revision %" PRId64,
-                              call->result->revision);
+                              ctx->result->revision);
     }
-    return code == STRONGROOM_OK ? EXIT_DONE : invocation_fail(call);
+    return code == STRONGROOM_OK ? EXIT_DONE : command_fail(ctx);
 }
 
 int command_watch(int argc, char **argv)
 {
     static const struct action actions[] = {
         {NULL, 1, 1, "prefix from-key end revision previous limit", watch_keys}, {0}};
-    return invocation_run(argc, argv, print_help, actions);
+    return command_run(argc, argv, print_help, actions);
 }

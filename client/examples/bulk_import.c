@@ -15,12 +15,12 @@
 #include <strongroom.h>
 #include <unistd.h>
 
-#define UNDER_WAY_MAX  256 /* enough to keep a cluster busy; it bounds our memory */
+#define IN_FLIGHT_MAX  256 /* enough to keep a cluster busy; it bounds our memory */
 #define PROGRESS_EVERY 1000
 
 struct import {
     struct strongroom *client;
-    size_t under_way;
+    size_t in_flight;
     size_t stored;
     bool has_failed;
 };
@@ -31,10 +31,10 @@ struct put {
     size_t line;
 };
 
-static void fail(struct import *import, size_t line, const char *message, const char *advice)
+static void fail(struct import *import, size_t line, const char *message, const char *hint)
 {
     if (!import->has_failed) {
-        fprintf(stderr, "bulk-import: line %zu: %s; %s\n", line, message, advice);
+        fprintf(stderr, "bulk-import: line %zu: %s; %s\n", line, message, hint);
     }
     import->has_failed = true;
 }
@@ -43,9 +43,9 @@ static void on_put(void *arg, const struct strongroom_result *result)
 {
     struct put *put = arg;
     struct import *import = put->import;
-    import->under_way--;
+    import->in_flight--;
     if (result->code != STRONGROOM_OK) {
-        fail(import, put->line, result->message, result->advice);
+        fail(import, put->line, result->message, result->hint);
     } else if (++import->stored % PROGRESS_EVERY == 0) {
         fprintf(stderr, "%zu so far%c", import->stored, isatty(STDERR_FILENO) ? '\r' : '\n');
     }
@@ -53,7 +53,7 @@ static void on_put(void *arg, const struct strongroom_result *result)
 }
 
 /* The library copies key and value, so the caller may use @text again at once. */
-static void begin_put(struct import *import, size_t line, const char *text, size_t size)
+static void start_put(struct import *import, size_t line, const char *text, size_t size)
 {
     const char *tab = memchr(text, '\t', size);
     if (tab == NULL) {
@@ -70,7 +70,7 @@ static void begin_put(struct import *import, size_t line, const char *text, size
     const struct strongroom_bytes value = {tab + 1, size - key.size - 1};
     const struct strongroom_options options = {.done = on_put, .arg = put};
     const struct strongroom_result *rejection;
-    import->under_way++;
+    import->in_flight++;
     if (strongroom_put(import->client, key, value, &options, &rejection) != STRONGROOM_OK) {
         on_put(put, rejection); /* the call has not begun, so the library will not do this */
         strongroom_result_free(rejection);
@@ -78,10 +78,10 @@ static void begin_put(struct import *import, size_t line, const char *text, size
 }
 
 /* The event loop. A server would add the descriptor to the loop that it has. */
-static void run_until(struct import *import, size_t under_way)
+static void run_until(struct import *import, size_t in_flight)
 {
     struct pollfd library = {.fd = strongroom_fd(import->client), .events = POLLIN};
-    while (import->under_way > under_way) {
+    while (import->in_flight > in_flight) {
         poll(&library, 1, -1);
         strongroom_dispatch(import->client);
     }
@@ -94,8 +94,8 @@ static void import_file(struct import *import, FILE *file)
     size_t line = 1;
     ssize_t size;
     while (!import->has_failed && (size = getline(&text, &capacity, file)) > 0) {
-        begin_put(import, line++, text, (size_t)size - (text[size - 1] == '\n'));
-        run_until(import, UNDER_WAY_MAX - 1);
+        start_put(import, line++, text, (size_t)size - (text[size - 1] == '\n'));
+        run_until(import, IN_FLIGHT_MAX - 1);
     }
     if (!feof(file)) {
         fail(import, line, "it cannot be read", "check the file");
@@ -122,7 +122,7 @@ int main(int argc, char **argv)
     if (strongroom_open(&config, &import.client, &result) == STRONGROOM_OK) {
         import_file(&import, file);
     } else {
-        fprintf(stderr, "bulk-import: %s; %s\n", result->message, result->advice);
+        fprintf(stderr, "bulk-import: %s; %s\n", result->message, result->hint);
         import.has_failed = true;
     }
     strongroom_result_free(result);

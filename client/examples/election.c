@@ -19,7 +19,7 @@
 static void finish(const struct strongroom_result *result)
 {
     if (result->code != STRONGROOM_OK) {
-        fprintf(stderr, "election: %s; %s\n", result->message, result->advice);
+        fprintf(stderr, "election: %s; %s\n", result->message, result->hint);
     }
     strongroom_result_free(result);
 }

@@ -11,12 +11,12 @@
 
 #define DEFAULT_BYTES ((size_t)64 << 20)
 #define PAUSE_MS      100 /* before it begins anew */
-#define LOOK_AGAIN_MS 10  /* for a reader: nothing tells it that the watch has a node again */
+#define RECHECK_MS 10  /* for a reader: nothing tells it that the watch has a node again */
 
 struct strongroom_cache {
     struct strongroom *client;
     size_t references; /* the user's, and one for each reader */
-    struct call *chore;
+    struct call *background;
     struct strongroom_stream *stream;
     void *tree; /* of struct strongroom_record, each with its bytes behind it */
     size_t count;
@@ -70,9 +70,9 @@ static struct strongroom_record *find_record(const struct strongroom_cache *cach
     return found == NULL ? NULL : *found;
 }
 
-static void apply_change(struct call *chore, const struct strongroom_record *record, bool is_delete)
+static void apply_change(struct call *background, const struct strongroom_record *record, bool is_delete)
 {
-    struct strongroom_cache *cache = chore->task;
+    struct strongroom_cache *cache = background->task;
     struct strongroom_record *old = find_record(cache, record);
     if (old != NULL) {
         tdelete(old, &cache->tree, compare_records);
@@ -84,21 +84,21 @@ static void apply_change(struct call *chore, const struct strongroom_record *rec
         return;
     }
     if (cache->bytes + size_of(record) > cache->bytes_max) {
-        call_fail(chore, STRONGROOM_LIMIT, "the records take more than the cache's %zu bytes",
+        call_fail(background, STRONGROOM_LIMIT, "the records take more than the cache's %zu bytes",
                   cache->bytes_max);
         return;
     }
     struct strongroom_record *copy = copy_record(sr_try_alloc(size_of(record)), record);
     if (copy == NULL || tsearch(copy, &cache->tree, compare_records) == NULL) {
         sr_free(copy);
-        call_fail_no_memory(chore);
+        call_fail_no_memory(background);
         return;
     }
     cache->count++;
     cache->bytes += size_of(copy);
 }
 
-static void empty_cache(struct strongroom_cache *cache)
+static void clear_cache(struct strongroom_cache *cache)
 {
     stream_free(cache->stream);
     tdestroy(cache->tree, sr_free);
@@ -119,66 +119,66 @@ static void wake_readers(struct strongroom_cache *cache)
     }
 }
 
-static void read_on(struct call *chore, call_step *then)
+static void continue_reading(struct call *background, call_step *then)
 {
-    struct strongroom_cache *cache = chore->task;
-    enum strongroom_code code = chore->result.code;
+    struct strongroom_cache *cache = background->task;
+    enum strongroom_code code = background->result.code;
     if (code == STRONGROOM_OK || code == STRONGROOM_END) {
-        stream_read(cache->stream, chore, then);
+        stream_read(cache->stream, background, then);
     } else if (code == STRONGROOM_COMPACTED || code == STRONGROOM_NO_MEMORY) {
-        empty_cache(cache);
-        call_park(chore, NULL, cache->client->now_ms + PAUSE_MS, load_cache);
+        clear_cache(cache);
+        call_park(background, NULL, cache->client->now_ms + PAUSE_MS, load_cache);
     }
 }
 
-static void on_events(struct call *chore)
+static void on_events(struct call *background)
 {
-    struct strongroom_cache *cache = chore->task;
-    for (size_t i = 0; call_is_ok(chore) && i < chore->result.event_count; i++) {
-        apply_change(chore, &chore->result.events[i].record, chore->result.events[i].is_delete);
+    struct strongroom_cache *cache = background->task;
+    for (size_t i = 0; call_is_ok(background) && i < background->result.event_count; i++) {
+        apply_change(background, &background->result.events[i].record, background->result.events[i].is_delete);
     }
-    cache->revision = chore->result.revision;
-    chore->is_opening = false;
+    cache->revision = background->result.revision;
+    background->is_opening = false;
     wake_readers(cache);
-    read_on(chore, on_events);
+    continue_reading(background, on_events);
 }
 
-static void on_page(struct call *chore)
+static void on_page(struct call *background)
 {
-    struct strongroom_cache *cache = chore->task;
-    for (size_t i = 0; call_is_ok(chore) && i < chore->result.record_count; i++) {
-        apply_change(chore, &chore->result.records[i], false);
+    struct strongroom_cache *cache = background->task;
+    for (size_t i = 0; call_is_ok(background) && i < background->result.record_count; i++) {
+        apply_change(background, &background->result.records[i], false);
     }
-    if (chore->result.code != STRONGROOM_END) {
-        read_on(chore, on_page);
+    if (background->result.code != STRONGROOM_END) {
+        continue_reading(background, on_page);
         return;
     }
     stream_free(cache->stream);
-    cache->stream = watch_after(chore, cache->prefix, STRONGROOM_PREFIX, chore->result.revision);
-    chore->is_opening = true;
-    read_on(chore, on_events);
+    cache->stream = watch_after(background, cache->prefix, STRONGROOM_PREFIX, background->result.revision);
+    background->is_opening = true;
+    continue_reading(background, on_events);
 }
 
-static void load_cache(struct call *chore)
+static void load_cache(struct call *background)
 {
-    struct strongroom_cache *cache = chore->task;
-    if (call_is_ok(chore)) {
-        chore->is_opening = false;
-        cache->stream = range_new(chore, cache->prefix,
+    struct strongroom_cache *cache = background->task;
+    if (call_is_ok(background)) {
+        background->is_opening = false;
+        cache->stream = range_new(background, cache->prefix,
                                   &(struct strongroom_options){.flags = STRONGROOM_PREFIX});
-        chore->flags = 0;
-        read_on(chore, on_page);
+        background->flags = 0;
+        continue_reading(background, on_page);
     }
 }
 
-static void end_cache(struct call *chore)
+static void close_cache(struct call *background)
 {
-    struct strongroom_cache *cache = chore->task;
-    cache->chore = NULL;
-    cache->end = call_is_ok(chore) ? STRONGROOM_CANCELLED : chore->result.code;
+    struct strongroom_cache *cache = background->task;
+    cache->background = NULL;
+    cache->end = call_is_ok(background) ? STRONGROOM_CANCELLED : background->result.code;
     snprintf(cache->message, sizeof(cache->message), "%s",
-             call_is_ok(chore) ? "the cache was closed" : chore->message);
-    empty_cache(cache);
+             call_is_ok(background) ? "the cache was closed" : background->message);
+    clear_cache(cache);
     wake_readers(cache);
 }
 
@@ -205,7 +205,7 @@ static bool may_be_stale(const struct call *call, const struct strongroom_cache 
            cache->stream->generation == replacement->generation;
 }
 
-static void look_into_cache(struct call *call)
+static void try_read(struct call *call)
 {
     const struct cache_read *read = call->task;
     struct strongroom_cache *cache = read->cache;
@@ -216,8 +216,8 @@ static void look_into_cache(struct call *call)
         return;
     }
     if (cache->revision == 0 || cache->revision < read->revision ||
-        !(stream_is_fed(cache->stream) || may_be_stale(call, cache))) {
-        call_park(call, &cache->readers, call->client->now_ms + LOOK_AGAIN_MS, look_into_cache);
+        !(stream_is_live(cache->stream) || may_be_stale(call, cache))) {
+        call_park(call, &cache->readers, call->client->now_ms + RECHECK_MS, try_read);
         return;
     }
     const struct strongroom_record *record = find_record(cache, &read->wanted);
@@ -242,7 +242,7 @@ static void begin_read(struct call *call, struct strongroom_cache *cache,
         cache->references++;
         call->task = read;
         call->cleanup = end_read;
-        look_into_cache(call);
+        try_read(call);
     }
 }
 
@@ -255,8 +255,8 @@ static struct strongroom_cache *new_cache(struct call *call, struct strongroom_b
         return NULL;
     }
     struct strongroom_cache *cache = sr_try_alloc(sizeof(*cache) + prefix.size);
-    struct call *chore = cache == NULL ? NULL : call_new(client, cache);
-    if (chore == NULL) {
+    struct call *background = cache == NULL ? NULL : call_new(client, cache);
+    if (background == NULL) {
         sr_free(cache);
         call_fail_no_memory(call);
         return NULL;
@@ -264,15 +264,15 @@ static struct strongroom_cache *new_cache(struct call *call, struct strongroom_b
     *cache = (struct strongroom_cache){
         .client = client,
         .references = 1,
-        .chore = chore,
+        .background = background,
         .bytes_max = limit > 0 ? (size_t)limit : DEFAULT_BYTES,
         .prefix = {memcpy(cache + 1, prefix.data, prefix.size), prefix.size}};
     sr_list_init(&cache->readers);
     client->references++;
-    chore->flags = call->flags;
-    chore->cleanup = end_cache;
-    chore->then = load_cache;
-    call_finish(chore);
+    background->flags = call->flags;
+    background->cleanup = close_cache;
+    background->then = load_cache;
+    call_finish(background);
     return cache;
 }
 
@@ -315,7 +315,7 @@ void strongroom_cache_close(struct strongroom_cache *cache)
     if (cache != NULL) {
         struct strongroom *client = cache->client;
         client_lock(client);
-        call_drop(cache->chore);
+        call_drop(cache->background);
         release_cache(cache);
         client_unlock(client);
     }

@@ -46,7 +46,7 @@ struct call *call_new(struct strongroom *client, void *task)
     sr_list_init(&call->active);
     call->client = client;
     call->generation = client->replacement.generation;
-    call->is_chore = true;
+    call->is_background = true;
     call->task = task;
     call->deadline_ms = CALL_NEVER;
     call->input = &call->response_buf;
@@ -82,10 +82,10 @@ static void run_once(struct call *call, call_step **slot)
     }
 }
 
-void call_withdraw(struct call *call)
+void call_dequeue(struct call *call)
 {
     if (call->state == CALL_SENT) {
-        call->maybe_done |=
+        call->outcome_unknown |=
             call_has(call, CALL_CHANGES) && call->attempt.sent_bytes == call->request.size;
         connection_cancel(call);
         call->state = CALL_QUEUED;
@@ -99,7 +99,7 @@ void call_drop(struct call *call)
         return;
     }
     struct strongroom *client = call->client;
-    call_withdraw(call);
+    call_dequeue(call);
     sr_list_remove(&call->active);
     run_once(call, &call->cleanup);
     client->references--;
@@ -123,7 +123,7 @@ void call_make_sendable(struct call *call)
 
 void call_finish(struct call *call)
 {
-    call_withdraw(call);
+    call_dequeue(call);
     sr_list_remove(&call->active);
     call->state = CALL_READY;
     loop_deliver(call);
@@ -140,7 +140,7 @@ void call_fail(struct call *call, enum strongroom_code code, const char *format,
     if (call->state != CALL_HELD) {
         call_finish(call);
     }
-    call->result.code = call->maybe_done || call->is_repeat ? STRONGROOM_OUTCOME_UNKNOWN : code;
+    call->result.code = call->outcome_unknown || call->is_repeat ? STRONGROOM_OUTCOME_UNKNOWN : code;
 }
 
 void call_fail_no_memory(struct call *call)
@@ -174,20 +174,20 @@ static bool activate(struct call *call, enum call_state state, call_step *then)
     call->result = (struct strongroom_result){
         .request_id = call->is_repeat ? id : (struct strongroom_request_id){{0}}};
     call->message[0] = 0;
-    call->maybe_done = false;
+    call->outcome_unknown = false;
     call->method.response = NULL;
     call->state = state;
     call->then = then;
     sr_list_append(&client->active, &call->active);
-    if (call->is_chore ? client->is_closed : client->is_shut_down) {
+    if (call->is_background ? client->is_closed : client->is_shut_down) {
         call_fail(call, STRONGROOM_CANCELLED, "the client was shut down");
     } else if (call->generation != client->replacement.generation && !call_has(call, CALL_PROBE)) {
         call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
     } else if (state == CALL_PARKED && client->now_ms >= call->deadline_ms) {
         call_fail(call, STRONGROOM_TIMEOUT,
                   "the deadline has passed"); /* a tick may never see it */
-    } else if (!call->is_chore) {
-        loop_hurry(client);
+    } else if (!call->is_background) {
+        loop_use_fast_tick(client);
     }
     return call_is_ok(call);
 }
@@ -215,9 +215,9 @@ static uint8_t *enqueue(struct call *call, const struct method *method, unsigned
     call->method = *method;
     call->traits = traits;
     call->tries = 0;
-    call->moves = 0;
+    call->failovers = 0;
     call->wake_ms = 0;
-    call->maybe_done = call->is_repeat;
+    call->outcome_unknown = call->is_repeat;
     call->is_repeat = false;
     sr_buf_clear(&call->request);
     if (size > REQUEST_BYTES_MAX) {
@@ -271,7 +271,7 @@ static void unpack_response(struct call *call)
 {
     struct sr_bytes packed = {call->response_buf.data + GRPC_PREFIX_BYTES,
                               call->response_buf.size - GRPC_PREFIX_BYTES};
-    bool is_long = packed.size > LOCKED_UNPACK_BYTES_MAX && !call->is_chore;
+    bool is_long = packed.size > LOCKED_UNPACK_BYTES_MAX && !call->is_background;
     if (is_long) {
         client_unlock(call->client);
     }
@@ -294,7 +294,7 @@ bool call_advance(struct call *call)
         return false;
     }
     run_once(call, &call->cleanup);
-    call->client->call_count -= !call->is_chore;
+    call->client->call_count -= !call->is_background;
     result_explain(call);
     return true;
 }

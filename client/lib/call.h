@@ -80,7 +80,7 @@ struct call {
     struct sr_list active; /* in client.active, unless it is held or ready */
 
     uint64_t generation; /* of the client's cluster, when the call began */
-    bool is_chore;
+    bool is_background;
     struct waiter *waiter;
     strongroom_done *done;
     void *arg;
@@ -98,11 +98,11 @@ struct call {
     struct method method;
     unsigned traits;
     unsigned tries;
-    unsigned moves;  /* how often it was taken from a node that had not answered */
+    unsigned failovers;  /* how often it was taken from a node that had not answered */
     bool is_repeat;  /* the next write takes result.request_id as it is */
-    bool maybe_done; /* an attempt may have taken effect */
+    bool outcome_unknown; /* an attempt may have taken effect */
     bool is_broken;  /* a stream has failed for a reason that will pass */
-    int64_t id_born_ms;
+    int64_t id_created_ms;
     const uint8_t *tag; /* 16 bytes that identify a write whose repeat differs; or NULL */
     struct attempt attempt;
     struct sr_buf *input; /* where the answer goes: `answer`, unless it is a stream */
@@ -163,7 +163,7 @@ bool call_unpack(struct call *call, const ProtobufCMessageDescriptor *descriptor
 /* ---- In any state. ---- */
 
 /* Take @call out of its list. If it was sent, cancel the attempt. */
-void call_withdraw(struct call *call);
+void call_dequeue(struct call *call);
 /* Let the next turn send it. It is queued, and in no list. */
 void call_make_sendable(struct call *call);
 /* Make it ready. */

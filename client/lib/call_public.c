@@ -8,19 +8,19 @@
 #include "client/lib/request_id.h"
 #include "client/lib/result.h"
 
-static enum strongroom_code take_options(struct call *call,
+static enum strongroom_code apply_options(struct call *call,
                                          const struct strongroom_options *options)
 {
     struct strongroom *client = call->client;
     uint32_t timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : client->timeout_ms;
     call->deadline_ms =
         timeout_ms == STRONGROOM_FOREVER ? CALL_NEVER : client->now_ms + timeout_ms + 1;
-    call->is_chore = false;
+    call->is_background = false;
     call->done = options->done;
     call->arg = options->arg;
     call->flags = options->flags;
     if (options->repeat != NULL) {
-        request_id_adopt(call, options->repeat);
+        request_id_reuse(call, options->repeat);
     }
     if (options->fence != NULL) {
         call->fence = (const void *)call_copy(
@@ -44,7 +44,7 @@ struct call *call_begin(struct strongroom *client, const struct strongroom_optio
         return NULL;
     }
     struct call *call = call_new(client, NULL);
-    client->rejection = call == NULL ? STRONGROOM_NO_MEMORY : take_options(call, *options);
+    client->rejection = call == NULL ? STRONGROOM_NO_MEMORY : apply_options(call, *options);
     if (client->rejection != STRONGROOM_OK) {
         call_drop(call);
         return NULL;

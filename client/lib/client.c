@@ -51,11 +51,11 @@ void client_read_clock(struct strongroom *client)
     client->now_ms = client_clock_ms(CLOCK_BOOTTIME);
 }
 
-uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned first_ms,
-                           unsigned most_ms)
+uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned initial_ms,
+                           unsigned max_ms)
 {
-    uint64_t ms = (uint64_t)first_ms << (tries < 16 ? tries : 16);
-    ms = ms < most_ms ? ms : most_ms;
+    uint64_t ms = (uint64_t)initial_ms << (tries < 16 ? tries : 16);
+    ms = ms < max_ms ? ms : max_ms;
     return ms - (uint64_t)rand_r(&client->random) % (ms / 2 + 1);
 }
 
@@ -66,8 +66,8 @@ static struct strongroom *new_client(void)
         return NULL;
     }
     struct sr_list *lists[] = {&client->active,    &client->sendable,    &client->delayed,
-                               &client->chores,    &client->completions, &client->spare,
-                               &client->keepers,   &client->waiters,     &client->renewals,
+                               &client->background_calls,    &client->completions, &client->spare,
+                               &client->keepalives,   &client->waiters,     &client->renewals,
                                &client->contenders};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
@@ -129,11 +129,11 @@ enum strongroom_code strongroom_open(const struct strongroom_config *config,
     return code;
 }
 
-static void cancel_calls(struct strongroom *client, bool chores)
+static void cancel_calls(struct strongroom *client, bool background_calls)
 {
     sr_list_each (at, &client->active) {
         struct call *call = sr_container(at, struct call, active);
-        if (call->is_chore == chores) {
+        if (call->is_background == background_calls) {
             call_fail(call, STRONGROOM_CANCELLED, "the client was shut down");
         }
     }
@@ -144,7 +144,7 @@ void strongroom_shutdown(struct strongroom *client)
     client_lock(client);
     client->is_shut_down = true;
     cancel_calls(client, false);
-    keeper_stop_all(client);
+    keepalive_stop_all(client);
     client_unlock(client);
 }
 
@@ -174,7 +174,7 @@ void strongroom_close(struct strongroom *client)
     linger(client);
     client->is_closed = true;
     cancel_calls(client, true);
-    loop_run_chores(client);
+    loop_run_background(client);
     while (client->endpoint_count > 0) {
         endpoint_remove(client, client->endpoint_count - 1);
     }

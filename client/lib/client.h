@@ -65,7 +65,7 @@ struct strongroom {
     struct sr_list active;      /* all whose deadline counts */
     struct sr_list sendable;    /* these wait for the next turn, or for room */
     struct sr_list delayed;     /* these wait for a time, a node, or the login */
-    struct sr_list chores;      /* ready, and the library's own */
+    struct sr_list background_calls;      /* ready, and the library's own */
     struct sr_list completions; /* ready, and asynchronous */
     struct sr_list spare;       /* kept for their memory */
     size_t spare_count;
@@ -74,9 +74,9 @@ struct strongroom {
     uint64_t next_id;
     size_t stream_count;
     struct sr_list contenders; /* asynchronous updates that have met a conflict (records.c) */
-    struct sr_list keepers;
+    struct sr_list keepalives;
     struct sr_list renewals; /* calls that will start a keeper for a known lease */
-    size_t keeper_count;
+    size_t keepalive_count;
     size_t revoke_count; /* of leases that are revoked in the background */
 
     /* The loop. */
@@ -104,10 +104,10 @@ void client_unlock(struct strongroom *client);
 uint64_t client_clock_ms(clockid_t clock);
 /* Set now_ms. */
 void client_read_clock(struct strongroom *client);
-/* A pause before try number @tries + 1: @first_ms, doubled each time up to @most_ms, less up to a
+/* A pause before try number @tries + 1: @initial_ms, doubled each time up to @max_ms, less up to a
  * half at random. */
-uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned first_ms,
-                           unsigned most_ms);
+uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned initial_ms,
+                           unsigned max_ms);
 /* Fill in a new @client from @config. SR_INVALID names the field. SR_LIMIT: no memory. */
 int client_configure(struct strongroom *client, const struct strongroom_config *config,
                      struct sr_err *err);

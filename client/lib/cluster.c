@@ -5,7 +5,7 @@
 #include "client/lib/probe.h"
 #include "proto/strongroom.pb-c.h"
 
-static void ask_any_node(struct call *call, const struct method *method, call_step *then)
+static void call_any_node(struct call *call, const struct method *method, call_step *then)
 {
     call_send_packed(call, method, CALL_REPEATABLE, (struct strongroom_bytes){0}, then);
 }
@@ -18,7 +18,7 @@ static struct strongroom_member *add_members(struct call *call, size_t count)
     return members;
 }
 
-static void on_members_of_etcd(struct call *call)
+static void on_etcd_members(struct call *call)
 {
     const Etcdserverpb__MemberListResponse *list = call->response;
     struct strongroom_member *members =
@@ -34,7 +34,7 @@ static void on_members_of_etcd(struct call *call)
 static void on_members(struct call *call)
 {
     if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
-        ask_any_node(call, &method_member_list, on_members_of_etcd);
+        call_any_node(call, &method_member_list, on_etcd_members);
         return;
     }
     const Strongroom__V1__MemberStatusResponse *list = call->response;
@@ -57,7 +57,7 @@ enum strongroom_code strongroom_get_members(struct strongroom *client,
 {
     struct call *call = call_begin(client, &options);
     if (call != NULL) {
-        ask_any_node(call, &method_member_status, on_members);
+        call_any_node(call, &method_member_status, on_members);
     }
     return call_run(client, call, ret);
 }
@@ -95,7 +95,7 @@ enum strongroom_code strongroom_get_status(struct strongroom *client,
 {
     struct call *call = call_begin(client, &options);
     if (call != NULL) {
-        ask_any_node(call, &method_status, on_node_status);
+        call_any_node(call, &method_status, on_node_status);
     }
     return call_run(client, call, ret);
 }

@@ -7,7 +7,7 @@
 
 #include "client/lib/endpoint.h"
 
-#define GIVEN_ENDPOINTS_MAX 32
+#define CONFIGURED_ENDPOINTS_MAX 32
 
 static const char *setting(const struct strongroom_config *config, const char *value,
                            const char *variable)
@@ -18,7 +18,7 @@ static const char *setting(const struct strongroom_config *config, const char *v
     return value == NULL ? "" : value;
 }
 
-static int take_endpoints(struct strongroom *client, const char *text, struct sr_err *err)
+static int parse_endpoints(struct strongroom *client, const char *text, struct sr_err *err)
 {
     if (*text == 0) {
         return sr_err_set(err, SR_INVALID, "endpoints: there are none (STRONGROOM_ENDPOINTS)");
@@ -30,8 +30,8 @@ static int take_endpoints(struct strongroom *client, const char *text, struct sr
             return sr_err_set(err, SR_INVALID,
                               "endpoints: number %zu is not like https://host:port", number);
         }
-        if (number > GIVEN_ENDPOINTS_MAX) {
-            return sr_err_set(err, SR_INVALID, "endpoints: more than %d", GIVEN_ENDPOINTS_MAX);
+        if (number > CONFIGURED_ENDPOINTS_MAX) {
+            return sr_err_set(err, SR_INVALID, "endpoints: more than %d", CONFIGURED_ENDPOINTS_MAX);
         }
         if (number > 1 && address.is_plain != client->is_plain) {
             return sr_err_set(err, SR_INVALID, "endpoints: some have TLS, and some have not");
@@ -41,13 +41,13 @@ static int take_endpoints(struct strongroom *client, const char *text, struct sr
         if (endpoint == NULL) {
             return sr_err_set(err, SR_LIMIT, "out of memory");
         }
-        endpoint->is_given = true;
+        endpoint->is_configured = true;
         text += size + strspn(text + size, ", ");
     }
     return SR_OK;
 }
 
-static int take_texts(struct strongroom *client, const struct strongroom_config *config,
+static int copy_strings(struct strongroom *client, const struct strongroom_config *config,
                       struct sr_err *err)
 {
     struct pem_paths *paths = &client->credentials.paths;
@@ -93,9 +93,9 @@ int client_configure(struct strongroom *client, const struct strongroom_config *
     client->replacement.arg = config->on_replaced_arg;
     client->only_endpoints = config->only_endpoints;
     int status =
-        take_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err);
+        parse_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err);
     if (status == SR_OK) {
-        status = take_texts(client, config, err);
+        status = copy_strings(client, config, err);
     }
     if (status != SR_OK) {
         return status;

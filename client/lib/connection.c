@@ -9,13 +9,13 @@
 #include "client/lib/retry.h"
 
 #define RECORD_BYTES            16384
-#define READS_A_TURN            32 /* then deadlines get their turn */
-#define WRITES_A_TURN           128
+#define READS_PER_ITERATION            32 /* then deadlines get their turn */
+#define WRITES_PER_ITERATION           128
 #define STREAM_WINDOW_BYTES     (1 << 20)
 #define CONNECTION_WINDOW_BYTES (8 << 20)
 #define OPEN_STREAMS_MAX        4096
 
-static void note_queued(struct endpoint *endpoint, int error)
+static void mark_queued(struct endpoint *endpoint, int error)
 {
     endpoint->connection.out_of_memory |= error == NGHTTP2_ERR_NOMEM;
     endpoint->client->has_work = true;
@@ -43,9 +43,9 @@ int connection_open(struct endpoint *endpoint, struct sr_err *err)
     if (connection->session == NULL) {
         return sr_err_set(err, SR_IO, "out of memory");
     }
-    note_queued(endpoint, nghttp2_submit_settings(session, 0, settings,
+    mark_queued(endpoint, nghttp2_submit_settings(session, 0, settings,
                                                   sizeof(settings) / sizeof(settings[0])));
-    note_queued(endpoint,
+    mark_queued(endpoint,
                 nghttp2_session_set_local_window_size(session, 0, 0, CONNECTION_WINDOW_BYTES));
     return SR_OK;
 }
@@ -75,19 +75,19 @@ int connection_read(struct endpoint *endpoint, struct sr_err *err)
             return status;
         }
         endpoint->node.quiet_since_ms = endpoint->client->now_ms;
-        ssize_t taken = nghttp2_session_mem_recv(endpoint->connection.session, data, size);
-        if (taken < 0) {
-            return sr_err_set(err, SR_IO, "HTTP/2: %s", nghttp2_strerror((int)taken));
+        ssize_t consumed = nghttp2_session_mem_recv(endpoint->connection.session, data, size);
+        if (consumed < 0) {
+            return sr_err_set(err, SR_IO, "HTTP/2: %s", nghttp2_strerror((int)consumed));
         }
         bool has_buffered = transport_has_buffered(&endpoint->transport);
-        if (reads == READS_A_TURN || (size < sizeof(data) && !has_buffered)) {
+        if (reads == READS_PER_ITERATION || (size < sizeof(data) && !has_buffered)) {
             endpoint->connection.has_unread = has_buffered;
             return SR_OK;
         }
     }
 }
 
-static int gather_frames(struct connection *connection, struct sr_err *err)
+static int buffer_frames(struct connection *connection, struct sr_err *err)
 {
     while (connection->output.size < RECORD_BYTES) {
         const uint8_t *data = NULL;
@@ -106,16 +106,16 @@ static int gather_frames(struct connection *connection, struct sr_err *err)
 int connection_write(struct endpoint *endpoint, struct sr_err *err)
 {
     struct connection *connection = &endpoint->connection;
-    int status = gather_frames(connection, err);
+    int status = buffer_frames(connection, err);
     for (unsigned writes = 0; status == SR_OK && connection->output.size > 0; writes++) {
         size_t size = connection->output.size;
-        if (writes == WRITES_A_TURN) {
+        if (writes == WRITES_PER_ITERATION) {
             return SR_AGAIN;
         }
         status = transport_write(&endpoint->transport, connection->output.data, &size, err);
         if (status == SR_OK) {
             sr_buf_consume(&connection->output, size);
-            status = gather_frames(connection, err);
+            status = buffer_frames(connection, err);
         }
     }
     if (status == SR_OK && !nghttp2_session_want_read(connection->session)) {
@@ -126,7 +126,7 @@ int connection_write(struct endpoint *endpoint, struct sr_err *err)
     return status;
 }
 
-bool connection_takes_calls(const struct endpoint *endpoint)
+bool connection_accepts_calls(const struct endpoint *endpoint)
 {
     return endpoint->state == ENDPOINT_CONNECTED &&
            nghttp2_session_check_request_allowed(endpoint->connection.session);
@@ -135,11 +135,11 @@ bool connection_takes_calls(const struct endpoint *endpoint)
 bool connection_has_capacity(const struct endpoint *endpoint)
 {
     const struct connection *connection = &endpoint->connection;
-    size_t most = nghttp2_session_get_remote_settings(connection->session,
+    size_t max = nghttp2_session_get_remote_settings(connection->session,
                                                       NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
-    most = most < OPEN_STREAMS_MAX ? most : OPEN_STREAMS_MAX;
+    max = max < OPEN_STREAMS_MAX ? max : OPEN_STREAMS_MAX;
     return connection->open_streams == 0 ||
-           connection->open_streams + 1 < most; /* one is the probe's */
+           connection->open_streams + 1 < max; /* one is the probe's */
 }
 
 static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t capacity,
@@ -213,7 +213,7 @@ void connection_send(struct endpoint *endpoint, struct call *call)
     struct strongroom *client = endpoint->client;
     sr_check(call->state == CALL_QUEUED);
     int32_t stream_id = submit_request(endpoint, call);
-    note_queued(endpoint, stream_id);
+    mark_queued(endpoint, stream_id);
     if (stream_id < 0) {
         call_fail_no_memory(call);
         return;
@@ -241,7 +241,7 @@ void connection_cancel(struct call *call)
     nghttp2_session *session = endpoint->connection.session;
     if (call->attempt.stream_id != 0) {
         (void)nghttp2_session_set_stream_user_data(session, call->attempt.stream_id, NULL);
-        note_queued(endpoint,
+        mark_queued(endpoint,
                     nghttp2_submit_rst_stream(session, 0, call->attempt.stream_id, NGHTTP2_CANCEL));
     }
 }
@@ -249,7 +249,7 @@ void connection_cancel(struct call *call)
 void connection_consume(struct call *call, size_t size)
 {
     struct endpoint *endpoint = call->attempt.endpoint;
-    note_queued(endpoint, nghttp2_session_consume_stream(endpoint->connection.session,
+    mark_queued(endpoint, nghttp2_session_consume_stream(endpoint->connection.session,
                                                          call->attempt.stream_id, size));
 }
 
@@ -257,6 +257,6 @@ void connection_ping(struct endpoint *endpoint)
 {
     uint8_t sent_ms[8];
     sr_put_u64(sent_ms, endpoint->client->now_ms);
-    note_queued(endpoint, nghttp2_submit_ping(endpoint->connection.session, 0, sent_ms));
+    mark_queued(endpoint, nghttp2_submit_ping(endpoint->connection.session, 0, sent_ms));
     endpoint->node.quiet_since_ms = endpoint->client->now_ms;
 }

@@ -11,7 +11,7 @@
 #include "client/lib/retry.h"
 
 /* grpc-message is percent-encoded. */
-static void take_message(struct call *call, const char *text)
+static void decode_message(struct call *call, const char *text)
 {
     size_t size = 0;
     for (; *text != 0 && size < sizeof(call->message) - 1; size++) {
@@ -49,12 +49,12 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     } else if (strcmp((const char *)name, "grpc-status") == 0) {
         call->attempt.grpc_code = status_of((const char *)value, value_size);
     } else if (strcmp((const char *)name, "grpc-message") == 0) {
-        take_message(call, (const char *)value);
+        decode_message(call, (const char *)value);
     }
     return 0;
 }
 
-static void note_progress(struct endpoint *endpoint, const struct call *call)
+static void record_progress(struct endpoint *endpoint, const struct call *call)
 {
     if (!call_has(call, CALL_LONG)) {
         endpoint->node.waiting_since_ms = 0;
@@ -71,7 +71,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     if (call == NULL || call->attempt.http_status != 200) {
         return 0;
     }
-    note_progress(endpoint, call);
+    record_progress(endpoint, call);
     call->attempt.has_data = true;
     if (call->response_buf.size + size > GRPC_MESSAGE_BYTES_MAX) {
         call_fail(call, STRONGROOM_LIMIT, "the answer is larger than 256 MiB");
@@ -95,7 +95,7 @@ static void end_attempt(struct endpoint *endpoint, struct call *call, uint32_t h
 {
     struct attempt *attempt = &call->attempt;
     char reason[80];
-    note_progress(endpoint, call);
+    record_progress(endpoint, call);
     if (attempt->grpc_code > 0) {
         if (!attempt->has_message) {
             snprintf(call->message, sizeof(call->message), "gRPC status %d", attempt->grpc_code);

@@ -59,11 +59,11 @@ void pem_files_close(struct pem_files *files)
     }
 }
 
-const char *tls_reason(const char *otherwise)
+const char *tls_reason(const char *fallback)
 {
     const char *reason = ERR_peek_error() == 0 ? NULL : ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
-    return reason != NULL ? reason : otherwise;
+    return reason != NULL ? reason : fallback;
 }
 
 static bool use_pem(SSL_CTX *context, size_t which, BIO *pem)

@@ -42,7 +42,7 @@ int credentials_open(struct credentials *credentials, struct sr_err *err);
 int credentials_update(struct credentials *credentials, struct pem_files *files,
                        struct sr_err *err);
 void credentials_close(struct credentials *credentials);
-/* Why OpenSSL has failed on this thread, or @otherwise. It clears OpenSSL's errors. */
-const char *tls_reason(const char *otherwise);
+/* Why OpenSSL has failed on this thread, or @fallback. It clears OpenSSL's errors. */
+const char *tls_reason(const char *fallback);
 
 #endif

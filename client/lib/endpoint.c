@@ -16,8 +16,8 @@
 
 #define CONNECT_MS     2000
 #define HANDSHAKE_MS   10000
-#define PAUSE_FIRST_MS 20
-#define PAUSE_MOST_MS  1000
+#define BACKOFF_INITIAL_MS 20
+#define BACKOFF_MAX_MS  1000
 
 struct endpoint *endpoint_add(struct strongroom *client, const struct address *address)
 {
@@ -31,7 +31,7 @@ struct endpoint *endpoint_add(struct strongroom *client, const struct address *a
     if (endpoint != NULL) {
         *endpoint = (struct endpoint){.client = client,
                                       .address = *address,
-                                      .lot = (unsigned)rand_r(&client->random) % 256,
+                                      .tiebreaker = (unsigned)rand_r(&client->random) % 256,
                                       .polled_fd = -1,
                                       .transport.fd = -1};
         sr_list_init(&endpoint->connection.calls);
@@ -74,18 +74,18 @@ static void end_lookup(struct endpoint *endpoint)
     endpoint->untried = NULL;
 }
 
-static void enter(struct endpoint *endpoint, enum endpoint_state state, uint64_t for_ms)
+static void set_state(struct endpoint *endpoint, enum endpoint_state state, uint64_t timeout_ms)
 {
     endpoint->state = state;
-    endpoint->due_ms = for_ms == CALL_NEVER ? CALL_NEVER : endpoint->client->now_ms + for_ms;
+    endpoint->due_ms = timeout_ms == CALL_NEVER ? CALL_NEVER : endpoint->client->now_ms + timeout_ms;
 }
 
 void endpoint_fail(struct endpoint *endpoint, const char *reason)
 {
     struct strongroom *client = endpoint->client;
     snprintf(endpoint->failure, sizeof(endpoint->failure), "%s", reason);
-    enter(endpoint, ENDPOINT_IDLE,
-          client_backoff_ms(client, endpoint->failures++, PAUSE_FIRST_MS, PAUSE_MOST_MS));
+    set_state(endpoint, ENDPOINT_IDLE,
+          client_backoff_ms(client, endpoint->failures++, BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
     endpoint->other_cluster_id = 0;
     call_drop(endpoint->probe);
     endpoint->probe = NULL;
@@ -113,11 +113,11 @@ static int connect_next(struct endpoint *endpoint, struct sr_err *err)
         transport_close(&endpoint->transport);
         status = transport_connect(&endpoint->transport, endpoint->untried, err);
     }
-    enter(endpoint, ENDPOINT_CONNECTING, CONNECT_MS);
+    set_state(endpoint, ENDPOINT_CONNECTING, CONNECT_MS);
     return status == SR_OK ? poll_for(endpoint, endpoint->transport.fd, err) : status;
 }
 
-static int go_on_looking_up(struct endpoint *endpoint, struct sr_err *err)
+static int continue_lookup(struct endpoint *endpoint, struct sr_err *err)
 {
     struct lookup *lookup = endpoint->lookup;
     if (!atomic_load(&lookup->is_done)) {
@@ -134,7 +134,7 @@ static int go_on_looking_up(struct endpoint *endpoint, struct sr_err *err)
     return connect_next(endpoint, err);
 }
 
-static int go_on_shaking_hands(struct endpoint *endpoint, struct sr_err *err)
+static int continue_handshake(struct endpoint *endpoint, struct sr_err *err)
 {
     SSL_CTX *context = endpoint->client->credentials.context;
     int status = endpoint->address.is_plain ? SR_OK
@@ -146,47 +146,47 @@ static int go_on_shaking_hands(struct endpoint *endpoint, struct sr_err *err)
     if (status != SR_OK || connection_open(endpoint, err) != SR_OK) {
         return SR_IO;
     }
-    enter(endpoint, ENDPOINT_CONNECTED, CALL_NEVER);
+    set_state(endpoint, ENDPOINT_CONNECTED, CALL_NEVER);
     probe_tick(endpoint);
     return connection_read(endpoint, err);
 }
 
-static int go_on_connecting(struct endpoint *endpoint, struct sr_err *err)
+static int continue_connect(struct endpoint *endpoint, struct sr_err *err)
 {
     int status = transport_is_connected(&endpoint->transport, err);
     if (status != SR_OK) {
         return status == SR_AGAIN ? status : connect_next(endpoint, err);
     }
     end_lookup(endpoint);
-    enter(endpoint, ENDPOINT_SHAKING_HANDS, HANDSHAKE_MS);
-    return go_on_shaking_hands(endpoint, err);
+    set_state(endpoint, ENDPOINT_HANDSHAKING, HANDSHAKE_MS);
+    return continue_handshake(endpoint, err);
 }
 
 void endpoint_on_event(struct strongroom *client, int fd)
 {
-    static int (*const go_on[])(struct endpoint *, struct sr_err *) = {
-        [ENDPOINT_LOOKING_UP] = go_on_looking_up,
-        [ENDPOINT_CONNECTING] = go_on_connecting,
-        [ENDPOINT_SHAKING_HANDS] = go_on_shaking_hands,
+    static int (*const handlers[])(struct endpoint *, struct sr_err *) = {
+        [ENDPOINT_RESOLVING] = continue_lookup,
+        [ENDPOINT_CONNECTING] = continue_connect,
+        [ENDPOINT_HANDSHAKING] = continue_handshake,
         [ENDPOINT_CONNECTED] = connection_read,
     };
     for (size_t i = 0; i < client->endpoint_count; i++) {
         struct endpoint *endpoint = client->endpoints[i];
         struct sr_err err;
-        if (endpoint->polled_fd == fd && go_on[endpoint->state](endpoint, &err) == SR_IO) {
+        if (endpoint->polled_fd == fd && handlers[endpoint->state](endpoint, &err) == SR_IO) {
             endpoint_fail(endpoint, err.text);
         }
     }
 }
 
 /* It has no time limit, since each new one would leave another thread behind. */
-static int begin_lookup(struct endpoint *endpoint, struct sr_err *err)
+static int start_lookup(struct endpoint *endpoint, struct sr_err *err)
 {
     endpoint->lookup = lookup_start(&endpoint->address, &endpoint->client->credentials.paths);
     if (endpoint->lookup == NULL) {
         return sr_err_set(err, SR_IO, "the name cannot be resolved: %m");
     }
-    enter(endpoint, ENDPOINT_LOOKING_UP, CALL_NEVER);
+    set_state(endpoint, ENDPOINT_RESOLVING, CALL_NEVER);
     return poll_for(endpoint, endpoint->lookup->fd, err);
 }
 
@@ -198,7 +198,7 @@ void endpoint_tick(struct endpoint *endpoint)
     struct sr_err err;
     (void)sr_err_set(&err, SR_IO, "%s: timed out",
                      endpoint->state == ENDPOINT_CONNECTING ? "connect" : "TLS");
-    int status = endpoint->state == ENDPOINT_IDLE ? begin_lookup(endpoint, &err)
+    int status = endpoint->state == ENDPOINT_IDLE ? start_lookup(endpoint, &err)
                                                   : connect_next(endpoint, &err);
     if (status != SR_OK) {
         endpoint_fail(endpoint, err.text);

@@ -15,9 +15,9 @@
 
 enum endpoint_state {
     ENDPOINT_IDLE,
-    ENDPOINT_LOOKING_UP,
+    ENDPOINT_RESOLVING,
     ENDPOINT_CONNECTING,
-    ENDPOINT_SHAKING_HANDS,
+    ENDPOINT_HANDSHAKING,
     ENDPOINT_CONNECTED
 };
 
@@ -32,7 +32,7 @@ struct node {
     uint64_t id;
     uint64_t term; /* 0: it does not tell us */
     int64_t revision;
-    uint64_t behind_since_ms; /* probes have found it at this revision, and others further */
+    uint64_t lagging_since_ms; /* probes have found it at this revision, and others further */
     bool is_stuck;            /* for too long */
     uint64_t probed_ms;
     uint64_t listed_ms;        /* when we asked for MemberList */
@@ -40,7 +40,7 @@ struct node {
     uint64_t round_trip_ms;    /* the shortest */
     uint64_t waiting_since_ms; /* it has answered no call since, though it had some */
     uint64_t unhealthy_since_ms;
-    uint64_t shunned_until_ms; /* others are preferred */
+    uint64_t avoid_until_ms; /* others are preferred */
 };
 
 struct connection {
@@ -56,9 +56,9 @@ struct connection {
 struct endpoint {
     struct strongroom *client;
     struct address address;
-    bool is_given;    /* by the config: it is never removed */
+    bool is_configured;    /* by the config: it is never removed */
     bool is_unlisted; /* no member advertises it any more */
-    unsigned lot;     /* decides between equals, so that clients spread */
+    unsigned tiebreaker;     /* decides between equals, so that clients spread */
     enum endpoint_state state;
     uint64_t due_ms;           /* the end of the pause, or of our patience with this state */
     unsigned failures;         /* in a row */
@@ -97,7 +97,7 @@ void connection_close(struct endpoint *endpoint, const char *reason);
 int connection_read(struct endpoint *endpoint, struct sr_err *err);
 int connection_write(struct endpoint *endpoint, struct sr_err *err);
 /* Whether it will ever take another call, and whether it does so now. */
-bool connection_takes_calls(const struct endpoint *endpoint);
+bool connection_accepts_calls(const struct endpoint *endpoint);
 bool connection_has_capacity(const struct endpoint *endpoint);
 /* Begin an attempt of the queued @call. Without memory, the call fails. */
 void connection_send(struct endpoint *endpoint, struct call *call);

@@ -7,39 +7,39 @@
 
 #include "proto/lease.pb-c.h"
 
-#define KEEPERS_MAX     16384
+#define KEEPALIVES_MAX     16384
 #define PAUSE_MS        200 /* after a renewal that was refused */
 #define TTL_SECONDS_MAX INT64_C(9000000000)
 
 static const struct method method_renew = {"/etcdserverpb.Lease/LeaseKeepAlive",
                                            &etcdserverpb__lease_keep_alive_response__descriptor};
 
-struct keeper {
+struct keepalive {
     struct sr_list link;
     int64_t lease;
     struct call *call; /* its deadline is the end of the lease */
     struct sr_list waiters;
 };
 
-static struct keeper *find_keeper(struct strongroom *client, int64_t lease)
+static struct keepalive *find_keepalive(struct strongroom *client, int64_t lease)
 {
-    sr_list_each (at, &client->keepers) {
-        if (sr_container(at, struct keeper, link)->lease == lease) {
-            return sr_container(at, struct keeper, link);
+    sr_list_each (at, &client->keepalives) {
+        if (sr_container(at, struct keepalive, link)->lease == lease) {
+            return sr_container(at, struct keepalive, link);
         }
     }
     return NULL;
 }
 
-void keeper_renew(struct call *call, int64_t lease, call_step *then)
+void keepalive_renew(struct call *call, int64_t lease, call_step *then)
 {
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     request.id = lease;
-    call_send(call, &method_renew, CALL_LEASED_WRITE | (call->is_chore ? CALL_URGENT : 0),
+    call_send(call, &method_renew, CALL_LEASED_WRITE | (call->is_background ? CALL_URGENT : 0),
               &request.base, then);
 }
 
-bool keeper_take_renewal(struct call *call)
+bool keepalive_read_response(struct call *call)
 {
     const Etcdserverpb__LeaseKeepAliveResponse *response = call->response;
     call->result.lease = call_is_ok(call) ? response->id : 0;
@@ -56,21 +56,21 @@ static call_step on_renewed;
 static void on_due(struct call *call)
 {
     if (call_is_ok(call)) {
-        keeper_renew(call, ((struct keeper *)call->task)->lease, on_renewed);
+        keepalive_renew(call, ((struct keepalive *)call->task)->lease, on_renewed);
     }
 }
 
-static void sleep_until_due(struct call *call, int64_t ttl_seconds, uint64_t asked_ms)
+static void sleep_until_due(struct call *call, int64_t ttl_seconds, uint64_t sent_ms)
 {
     uint64_t ttl_ms =
         (uint64_t)(ttl_seconds < TTL_SECONDS_MAX ? ttl_seconds : TTL_SECONDS_MAX) * 1000;
-    call->deadline_ms = asked_ms + ttl_ms - ttl_ms / 100; /* the clocks may drift */
-    call_park(call, NULL, asked_ms + ttl_ms / 3, on_due);
+    call->deadline_ms = sent_ms + ttl_ms - ttl_ms / 100; /* the clocks may drift */
+    call_park(call, NULL, sent_ms + ttl_ms / 3, on_due);
 }
 
 static void on_renewed(struct call *call)
 {
-    if (keeper_take_renewal(call)) {
+    if (keepalive_read_response(call)) {
         sleep_until_due(call, call->result.ttl_seconds, call->attempt.sent_ms);
     } else if (call->result.code != STRONGROOM_NOT_FOUND &&
                call->result.code != STRONGROOM_TIMEOUT) {
@@ -78,71 +78,71 @@ static void on_renewed(struct call *call)
     }
 }
 
-static void end_keeper(struct call *call)
+static void free_keepalive(struct call *call)
 {
-    struct keeper *keeper = call->task;
-    sr_list_each (at, &keeper->waiters) {
+    struct keepalive *keepalive = call->task;
+    sr_list_each (at, &keepalive->waiters) {
         call_fail(call_of(at), STRONGROOM_EXPIRED, "the lease is no longer renewed: %s",
                   call_is_ok(call) ? "this client gave it up" : call->message);
     }
-    sr_list_remove(&keeper->link);
-    call->client->keeper_count--;
-    sr_free(keeper);
+    sr_list_remove(&keepalive->link);
+    call->client->keepalive_count--;
+    sr_free(keepalive);
 }
 
-bool keeper_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint64_t asked_ms)
+bool keepalive_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint64_t sent_ms)
 {
     struct strongroom *client = call->client;
-    if (client->is_shut_down || find_keeper(client, lease) != NULL) {
+    if (client->is_shut_down || find_keepalive(client, lease) != NULL) {
         return true;
     }
-    if (client->keeper_count == KEEPERS_MAX) {
-        call_fail(call, STRONGROOM_LIMIT, "a client keeps at most %d leases alive", KEEPERS_MAX);
+    if (client->keepalive_count == KEEPALIVES_MAX) {
+        call_fail(call, STRONGROOM_LIMIT, "a client keeps at most %d leases alive", KEEPALIVES_MAX);
         return false;
     }
-    struct keeper *keeper = sr_try_alloc(sizeof(*keeper));
-    struct call *chore = keeper == NULL ? NULL : call_new(client, keeper);
-    if (chore == NULL) {
-        sr_free(keeper);
+    struct keepalive *keepalive = sr_try_alloc(sizeof(*keepalive));
+    struct call *background = keepalive == NULL ? NULL : call_new(client, keepalive);
+    if (background == NULL) {
+        sr_free(keepalive);
         call_fail_no_memory(call);
         return false;
     }
-    *keeper = (struct keeper){.lease = lease, .call = chore};
-    sr_list_init(&keeper->link);
-    sr_list_init(&keeper->waiters);
-    sr_list_append(&client->keepers, &keeper->link);
-    client->keeper_count++;
-    chore->cleanup = end_keeper;
-    sleep_until_due(chore, ttl_seconds, asked_ms);
+    *keepalive = (struct keepalive){.lease = lease, .call = background};
+    sr_list_init(&keepalive->link);
+    sr_list_init(&keepalive->waiters);
+    sr_list_append(&client->keepalives, &keepalive->link);
+    client->keepalive_count++;
+    background->cleanup = free_keepalive;
+    sleep_until_due(background, ttl_seconds, sent_ms);
     return true;
 }
 
-void keeper_stop(struct strongroom *client, int64_t lease)
+void keepalive_stop(struct strongroom *client, int64_t lease)
 {
-    struct keeper *keeper = find_keeper(client, lease);
-    call_drop(keeper == NULL ? NULL : keeper->call);
+    struct keepalive *keepalive = find_keepalive(client, lease);
+    call_drop(keepalive == NULL ? NULL : keepalive->call);
 }
 
-void keeper_stop_all(struct strongroom *client)
+void keepalive_stop_all(struct strongroom *client)
 {
-    sr_list_each (at, &client->keepers) {
-        call_drop(sr_container(at, struct keeper, link)->call);
+    sr_list_each (at, &client->keepalives) {
+        call_drop(sr_container(at, struct keepalive, link)->call);
     }
 }
 
-int64_t keeper_left_ms(struct strongroom *client, int64_t lease)
+int64_t keepalive_left_ms(struct strongroom *client, int64_t lease)
 {
-    const struct keeper *keeper = find_keeper(client, lease);
+    const struct keepalive *keepalive = find_keepalive(client, lease);
     client_read_clock(client);
-    return keeper == NULL || keeper->call->deadline_ms < client->now_ms
+    return keepalive == NULL || keepalive->call->deadline_ms < client->now_ms
                ? 0
-               : (int64_t)(keeper->call->deadline_ms - client->now_ms);
+               : (int64_t)(keepalive->call->deadline_ms - client->now_ms);
 }
 
 int64_t strongroom_lease_left_ms(struct strongroom *client, int64_t lease)
 {
     client_lock(client);
-    int64_t left_ms = keeper_left_ms(client, lease);
+    int64_t left_ms = keepalive_left_ms(client, lease);
     client_unlock(client);
     return left_ms;
 }
@@ -152,9 +152,9 @@ enum strongroom_code strongroom_lease_wait(struct strongroom *client, int64_t le
                                            const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
-    struct keeper *keeper = call == NULL ? NULL : find_keeper(client, lease);
-    if (keeper != NULL) {
-        call_park(call, &keeper->waiters, CALL_NEVER, NULL);
+    struct keepalive *keepalive = call == NULL ? NULL : find_keepalive(client, lease);
+    if (keepalive != NULL) {
+        call_park(call, &keepalive->waiters, CALL_NEVER, NULL);
     } else if (call != NULL) {
         call_fail(call, STRONGROOM_EXPIRED, "this client does not keep the lease alive");
     }

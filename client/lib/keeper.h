@@ -7,16 +7,16 @@
 
 #include "client/lib/client.h"
 
-/* Keep @lease alive, which has @ttl_seconds from @asked_ms on. False: @call has failed. */
-bool keeper_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint64_t asked_ms);
+/* Keep @lease alive, which has @ttl_seconds from @sent_ms on. False: @call has failed. */
+bool keepalive_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint64_t sent_ms);
 /* Stop that, if it is so. Who waits for the lease is told. */
-void keeper_stop(struct strongroom *client, int64_t lease);
-void keeper_stop_all(struct strongroom *client);
+void keepalive_stop(struct strongroom *client, int64_t lease);
+void keepalive_stop_all(struct strongroom *client);
 /* As strongroom_lease_left_ms. */
-int64_t keeper_left_ms(struct strongroom *client, int64_t lease);
-/* Renew @lease once. @then begins with keeper_take_renewal. */
-void keeper_renew(struct call *call, int64_t lease, call_step *then);
+int64_t keepalive_left_ms(struct strongroom *client, int64_t lease);
+/* Renew @lease once. @then begins with keepalive_read_response. */
+void keepalive_renew(struct call *call, int64_t lease, call_step *then);
 /* Put the answer into the result. False: the call has failed. */
-bool keeper_take_renewal(struct call *call);
+bool keepalive_read_response(struct call *call);
 
 #endif

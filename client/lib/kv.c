@@ -21,9 +21,9 @@ static const struct method method_txn = {"/etcdserverpb.KV/Txn",
 bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes key,
              const struct strongroom_options *options, struct key_range *ret)
 {
-    const char *mistake = key_range_mistake(key, options);
-    if (mistake != NULL) {
-        call_fail(call, STRONGROOM_INVALID, "%s", mistake);
+    const char *error = key_range_validate(key, options);
+    if (error != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "%s", error);
         return false;
     }
     if (!key_range_make(arena, key, options, ret)) {
@@ -36,9 +36,9 @@ bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes 
 struct strongroom_bytes kv_key_below(struct call *call, struct strongroom_bytes name,
                                      const char *tail)
 {
-    size_t most = STRONGROOM_KEY_MAX - 1 - strlen(tail);
-    if (name.size == 0 || name.size > most) {
-        call_fail(call, STRONGROOM_INVALID, "name: it must have 1 to %zu bytes", most);
+    size_t max = STRONGROOM_KEY_MAX - 1 - strlen(tail);
+    if (name.size == 0 || name.size > max) {
+        call_fail(call, STRONGROOM_INVALID, "name: it must have 1 to %zu bytes", max);
         return (struct strongroom_bytes){0};
     }
     size_t size = name.size + 1 + strlen(tail);
@@ -164,7 +164,7 @@ static const Etcdserverpb__ResponseHeader *read_response(struct call *call, cons
     return txn->header;
 }
 
-bool kv_take(struct call *call)
+bool kv_read_response(struct call *call)
 {
     const Etcdserverpb__TxnResponse *fenced = call->response;
     if (!call_is_ok(call)) {
@@ -177,7 +177,7 @@ bool kv_take(struct call *call)
                           fenced->n_responses == 1 ? fenced->responses[0]->response_range : NULL);
         call->result.revision = kv_revision(call, fenced->header);
     } else {
-        call->maybe_done =
+        call->outcome_unknown =
             call_has(call, CALL_CHANGES) && call_has(call, CALL_REPEATABLE) && call->tries > 0;
         call_fail(call, STRONGROOM_EXPIRED, "the lock is no longer held");
     }
@@ -186,14 +186,14 @@ bool kv_take(struct call *call)
 
 void kv_finish(struct call *call)
 {
-    (void)kv_take(call);
+    (void)kv_read_response(call);
 }
 
 /* ---- The calls ---- */
 
 static void on_one_key(struct call *call)
 {
-    if (kv_take(call) && call->result.record_count == 0 &&
+    if (kv_read_response(call) && call->result.record_count == 0 &&
         (call->result.count == 0 || (call->flags & STRONGROOM_COUNT_ONLY) == 0)) {
         call_fail(call, STRONGROOM_NOT_FOUND, "there is no such key");
     }
@@ -234,8 +234,8 @@ enum strongroom_code strongroom_delete(struct strongroom *client, struct strongr
     struct call *call = call_begin(client, &options);
     struct operation delete;
     struct key_range range;
-    if (call != NULL && operation_delete_mistake(options) != NULL) {
-        call_fail(call, STRONGROOM_INVALID, "%s", operation_delete_mistake(options));
+    if (call != NULL && operation_delete_validate(options) != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "%s", operation_delete_validate(options));
     } else if (call != NULL && kv_keys(call, &call->arena, key, options, &range)) {
         kv_send(call, operation_delete(&delete, range, options), CALL_WRITE, kv_finish);
     }

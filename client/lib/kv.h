@@ -19,10 +19,10 @@ struct strongroom_bytes kv_key_below(struct call *call, struct strongroom_bytes 
                                      const char *tail);
 /* The traits of a read with @flags. */
 unsigned kv_read_traits(uint32_t flags);
-/* Send @op, under the fence of @call if it has one. @then begins with kv_take. */
+/* Send @op, under the fence of @call if it has one. @then begins with kv_read_response. */
 void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, call_step *then);
 /* Put the answer to kv_send into the result. */
-bool kv_take(struct call *call);
+bool kv_read_response(struct call *call);
 /* The step that does only that. */
 void kv_finish(struct call *call);
 /* @kv may be NULL. The record points into it. */

@@ -21,7 +21,7 @@ static const struct method method_time_to_live = {
 static bool keep_alive(struct call *call)
 {
     return (call->flags & STRONGROOM_NO_RENEWAL) != 0 ||
-           keeper_start(call, call->result.lease, call->result.ttl_seconds, call->attempt.sent_ms);
+           keepalive_start(call, call->result.lease, call->result.ttl_seconds, call->attempt.sent_ms);
 }
 
 void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then)
@@ -35,7 +35,7 @@ void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then)
     }
 }
 
-bool lease_take_grant(struct call *call)
+bool lease_read_grant(struct call *call)
 {
     const Etcdserverpb__LeaseGrantResponse *response = call->response;
     if (call_is_ok(call) && (response->id == 0 || response->ttl < 1)) {
@@ -51,7 +51,7 @@ bool lease_take_grant(struct call *call)
 
 static void on_granted(struct call *call)
 {
-    (void)lease_take_grant(call);
+    (void)lease_read_grant(call);
 }
 
 enum strongroom_code strongroom_lease_grant(struct strongroom *client, int64_t ttl_seconds,
@@ -78,9 +78,9 @@ static void end_renewal(struct call *call)
 }
 
 /* Stop the keeper of @lease, and let no renewal that is on its way start another. */
-static void give_up(struct strongroom *client, int64_t lease)
+static void stop_renewing(struct strongroom *client, int64_t lease)
 {
-    keeper_stop(client, lease);
+    keepalive_stop(client, lease);
     sr_list_each (at, &client->renewals) {
         struct renewal *renewal = sr_container(at, struct renewal, link);
         renewal->call->flags |= renewal->lease == lease ? STRONGROOM_NO_RENEWAL : 0;
@@ -89,10 +89,10 @@ static void give_up(struct strongroom *client, int64_t lease)
 
 static void on_first_renewal(struct call *call)
 {
-    if (keeper_take_renewal(call)) {
+    if (keepalive_read_response(call)) {
         (void)keep_alive(call);
     } else if (call->result.code == STRONGROOM_NOT_FOUND) {
-        keeper_stop(call->client, call->result.lease);
+        keepalive_stop(call->client, call->result.lease);
     }
 }
 
@@ -108,7 +108,7 @@ enum strongroom_code strongroom_lease_renew(struct strongroom *client, int64_t l
         sr_list_append(&client->renewals, &renewal->link);
         call->task = renewal;
         call->cleanup = end_renewal;
-        keeper_renew(call, lease, on_first_renewal);
+        keepalive_renew(call, lease, on_first_renewal);
     } else if (call != NULL) {
         call_fail_no_memory(call);
     }
@@ -129,7 +129,7 @@ static void on_abandoned(struct call *call)
 
 void lease_abandon(struct strongroom *client, int64_t lease)
 {
-    give_up(client, lease);
+    stop_renewing(client, lease);
     struct call *call = client->revoke_count < ABANDONED_MAX ? call_new(client, NULL) : NULL;
     if (call != NULL) {
         client->revoke_count++;
@@ -152,7 +152,7 @@ enum strongroom_code strongroom_lease_revoke(struct strongroom *client, int64_t 
 {
     struct call *call = call_begin(client, &options);
     if (client != NULL) {
-        give_up(client, lease);
+        stop_renewing(client, lease);
     }
     if (call != NULL) {
         send_revoke(call, lease, CALL_WRITE, on_revoked);

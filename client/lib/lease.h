@@ -7,11 +7,11 @@
 
 #include "client/lib/keeper.h"
 
-/* Ask for a lease. @then begins with lease_take_grant. */
+/* Ask for a lease. @then begins with lease_read_grant. */
 void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then);
 /* Put the lease into the result, and keep it alive unless NO_RENEWAL. False: the call has failed.
  */
-bool lease_take_grant(struct call *call);
+bool lease_read_grant(struct call *call);
 /* Stop keeping @lease alive, and try to revoke it in the background. */
 void lease_abandon(struct strongroom *client, int64_t lease);
 

@@ -26,7 +26,7 @@ struct queue {
     struct strongroom_bytes prefix;
     struct key_range keys;
     struct strongroom_stream *watch;
-    call_step *look; /* after each change */
+    call_step *check; /* after each change */
     struct strongroom_lock lock;
     struct strongroom_bytes value;
     int64_t seen;        /* -1: the observer does not wait */
@@ -47,7 +47,7 @@ static void leave_queue(struct call *call)
 }
 
 /* NULL: there is no call, or it has failed. */
-static struct queue *new_queue(struct call *call, struct strongroom_bytes name, call_step *look)
+static struct queue *new_queue(struct call *call, struct strongroom_bytes name, call_step *check)
 {
     static const struct strongroom_options below = {.flags = STRONGROOM_PREFIX};
     struct queue *queue = call == NULL ? NULL : call_alloc(call, &call->scratch, sizeof(*queue));
@@ -57,7 +57,7 @@ static struct queue *new_queue(struct call *call, struct strongroom_bytes name, 
     call->task = queue;
     call->cleanup = leave_queue;
     call->fence = NULL;
-    queue->look = look;
+    queue->check = check;
     queue->prefix =
         (struct strongroom_bytes){kv_key_below(call, name, LEASE_DIGITS).data, name.size + 1};
     return call_is_ok(call) && kv_keys(call, &call->scratch, queue->prefix, &below, &queue->keys)
@@ -68,13 +68,13 @@ static struct queue *new_queue(struct call *call, struct strongroom_bytes name, 
 static void on_change(struct call *call)
 {
     struct queue *queue = call->task;
-    if (stream_is_fed(queue->watch)) {
+    if (stream_is_live(queue->watch)) {
         queue->blocked_ms = call->client->now_ms;
     }
     stream_free(queue->watch);
     queue->watch = NULL;
     if (call_is_ok(call) || call->result.code == STRONGROOM_COMPACTED) {
-        queue->look(call);
+        queue->check(call);
     }
 }
 
@@ -109,10 +109,10 @@ static void read_by_age(struct call *call, int64_t before, call_step *then)
 static void on_predecessor(struct call *call)
 {
     struct queue *queue = call->task;
-    if (!kv_take(call) && call->result.code != STRONGROOM_EXPIRED) {
+    if (!kv_read_response(call) && call->result.code != STRONGROOM_EXPIRED) {
         return;
     }
-    int64_t left_ms = keeper_left_ms(call->client, queue->lock.lease);
+    int64_t left_ms = keepalive_left_ms(call->client, queue->lock.lease);
     queue->blocked_ms = call->result.record_count > 0 ? call->client->now_ms : 0;
     if (!call_is_ok(call) || left_ms == 0) {
         call_fail(call, STRONGROOM_EXPIRED, "our place in the queue has ended with its lease");
@@ -120,11 +120,11 @@ static void on_predecessor(struct call *call)
         call->result = (struct strongroom_result){
             .revision = call->result.revision, .lease = queue->lock.lease, .lock = &queue->lock};
     } else if (call->result.records[0].lease == 0) {
-        call->result.advice = "choose a name with no records below it, such as locks/NAME";
+        call->result.hint = "choose a name with no records below it, such as locks/NAME";
         call_fail(call, STRONGROOM_INVALID,
                   "name: there is a record below it, which would block the lock forever");
     } else if ((call->flags & STRONGROOM_TRY) != 0) {
-        call->result.advice = "try again later, or wait for it";
+        call->result.hint = "try again later, or wait for it";
         call_fail(call, STRONGROOM_UNAVAILABLE, "somebody else holds the lock");
     } else {
         await_change(call);
@@ -133,7 +133,7 @@ static void on_predecessor(struct call *call)
     }
 }
 
-static void look_ahead(struct call *call)
+static void check_predecessor(struct call *call)
 {
     read_by_age(call, ((struct queue *)call->task)->lock.token, on_predecessor);
 }
@@ -142,23 +142,23 @@ static void on_joined(struct call *call)
 {
     struct queue *queue = call->task;
     const struct strongroom_result *result = &call->result;
-    if (!kv_take(call)) {
+    if (!kv_read_response(call)) {
         call->result.code =
             result->code == STRONGROOM_NOT_FOUND ? STRONGROOM_EXPIRED : result->code;
         return;
     }
-    bool was_there = result->response_count == 1 && result->responses[0].record_count == 1;
+    bool existed = result->response_count == 1 && result->responses[0].record_count == 1;
     queue->lock.token =
-        was_there ? result->responses[0].records[0].create_revision : result->revision;
+        existed ? result->responses[0].records[0].create_revision : result->revision;
     call->fence = &queue->lock; /* each look also checks that our key is still there */
-    look_ahead(call);
+    check_predecessor(call);
 }
 
 static void on_lease(struct call *call)
 {
     struct queue *queue = call->task;
     struct strongroom_lock *lock = &queue->lock;
-    if (!lease_take_grant(call)) {
+    if (!lease_read_grant(call)) {
         return;
     }
     char digits[sizeof(LEASE_DIGITS)];
@@ -188,7 +188,7 @@ enum strongroom_code strongroom_campaign(struct strongroom *client, struct stron
                                          const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
-    struct queue *queue = new_queue(call, name, look_ahead);
+    struct queue *queue = new_queue(call, name, check_predecessor);
     const char *copy = queue == NULL ? NULL : call_copy(call, &call->scratch, value);
     if (copy != NULL) {
         queue->value = (struct strongroom_bytes){copy, value.size};
@@ -232,7 +232,7 @@ enum strongroom_code strongroom_proclaim(struct strongroom *client,
 static void on_leader(struct call *call)
 {
     const struct queue *queue = call->task;
-    if (!kv_take(call) ||
+    if (!kv_read_response(call) ||
         (call->result.record_count > 0 && call->result.records[0].mod_revision != queue->seen)) {
         return;
     }
@@ -243,7 +243,7 @@ static void on_leader(struct call *call)
     }
 }
 
-static void look_for_leader(struct call *call)
+static void check_leader(struct call *call)
 {
     read_by_age(call, 0, on_leader);
 }
@@ -253,10 +253,10 @@ enum strongroom_code strongroom_observe(struct strongroom *client, struct strong
                                         const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
-    struct queue *queue = new_queue(call, name, look_for_leader);
+    struct queue *queue = new_queue(call, name, check_leader);
     if (queue != NULL) {
         queue->seen = seen;
-        look_for_leader(call);
+        check_leader(call);
     }
     return call_run(client, call, ret);
 }

@@ -20,7 +20,7 @@
 static const struct method method_authenticate = {"/etcdserverpb.Auth/Authenticate",
                                                   &etcdserverpb__authenticate_response__descriptor};
 
-static void take_token(struct strongroom *client, const char *token)
+static void set_token(struct strongroom *client, const char *token)
 {
     struct login *login = &client->login;
     snprintf(login->token, sizeof(login->token), "%s", token);
@@ -41,15 +41,15 @@ static void on_login(struct call *call)
     login->ended_ms = client->now_ms;
     if (call_is_ok(call)) {
         char *token = ((Etcdserverpb__AuthenticateResponse *)call->response)->token;
-        take_token(client, token);
+        set_token(client, token);
         explicit_bzero(token, strlen(token));
     } else if (sr_api_error_of_text(call->message) == SR_API_AUTH_NOT_ENABLED) {
-        take_token(client, "");
+        set_token(client, "");
     } else if (call->result.grpc_code != 0) {
         login->rejections += login->rejections <= DOUBLINGS_MAX;
         snprintf(login->rejection, sizeof(login->rejection), "%.255s", call->message);
     }
-    routing_news(client);
+    routing_wake_delayed(client);
 }
 
 static void wipe_login(struct call *call)
@@ -95,7 +95,7 @@ void login_begin(struct strongroom *client)
               on_login);
 }
 
-bool login_again(struct strongroom *client, uint64_t number)
+bool login_refresh(struct strongroom *client, uint64_t number)
 {
     struct login *login = &client->login;
     if (login->user[0] != 0 && number == login->number) {
@@ -105,7 +105,7 @@ bool login_again(struct strongroom *client, uint64_t number)
     return login->user[0] != 0;
 }
 
-bool login_may_help(const struct call *call, enum sr_api_error error)
+bool login_should_retry(const struct call *call, enum sr_api_error error)
 {
     struct login *login = &call->client->login;
     bool is_expired = error == SR_API_INVALID_TOKEN || error == SR_API_AUTH_REVISION_OLD;
@@ -118,7 +118,7 @@ bool login_may_help(const struct call *call, enum sr_api_error error)
     bool had_none = login->token[0] == 0 || call->attempt.login != login->number;
     bool needs_one = error == SR_API_USER_EMPTY || error == SR_API_PERMISSION_DENIED;
     return (is_expired || (needs_one && had_none && call->tries < 3)) &&
-           login_again(call->client, call->attempt.login);
+           login_refresh(call->client, call->attempt.login);
 }
 
 enum strongroom_code strongroom_set_password(struct strongroom *client, const char *password)

@@ -24,10 +24,10 @@ struct login {
 /* Begin a login, if one is wanted and the last one is long enough ago. */
 void login_begin(struct strongroom *client);
 /* Whether @call should be sent again after a login, since it was refused with @error. */
-bool login_may_help(const struct call *call, enum sr_api_error error);
+bool login_should_retry(const struct call *call, enum sr_api_error error);
 /* A node has refused the token of login @number. Calls wait for a newer one. False: there is no
  * user. */
-bool login_again(struct strongroom *client, uint64_t number);
+bool login_refresh(struct strongroom *client, uint64_t number);
 /* Discard the token, and log in again. */
 void login_reset(struct strongroom *client);
 

@@ -18,7 +18,7 @@
 #include "client/lib/routing.h"
 
 #define TICK_BUSY_MS 10
-#define TICK_CALM_MS 100
+#define TICK_IDLE_MS 100
 #define EVENTS_MAX   (CLIENT_ENDPOINTS_MAX + 2)
 
 struct waiter {
@@ -62,57 +62,57 @@ static void set_tick(struct strongroom *client, uint32_t tick_ms)
     }
 }
 
-void loop_hurry(struct strongroom *client)
+void loop_use_fast_tick(struct strongroom *client)
 {
     set_tick(client, TICK_BUSY_MS);
 }
 
 static void tick(struct strongroom *client)
 {
-    uint64_t soon_ms = client->now_ms + 2 * TICK_CALM_MS;
+    uint64_t soon_ms = client->now_ms + 2 * TICK_IDLE_MS;
     bool is_busy = client->now_ms < client->alert_until_ms;
     sr_list_each (at, &client->active) {
         struct call *call = sr_container(at, struct call, active);
         bool is_parked = call->state == CALL_PARKED;
         is_busy |= call->deadline_ms < soon_ms ||
-                   (!call->is_chore && (!is_parked || call->wake_ms < soon_ms));
+                   (!call->is_background && (!is_parked || call->wake_ms < soon_ms));
         if (client->now_ms >= call->deadline_ms) {
             routing_fail(call, STRONGROOM_TIMEOUT, "the deadline has passed");
         } else if (is_parked && client->now_ms >= call->wake_ms) {
             call_finish(call);
         }
     }
-    set_tick(client, is_busy ? TICK_BUSY_MS : TICK_CALM_MS);
+    set_tick(client, is_busy ? TICK_BUSY_MS : TICK_IDLE_MS);
     replacement_tick(client);
     routing_tick(client);
 }
 
 /* ---- Turns ---- */
 
-void loop_run_chores(struct strongroom *client)
+void loop_run_background(struct strongroom *client)
 {
-    while (!sr_list_is_empty(&client->chores)) {
-        struct call *call = call_of(client->chores.next);
+    while (!sr_list_is_empty(&client->background_calls)) {
+        struct call *call = call_of(client->background_calls.next);
         if (call_advance(call)) {
             call_drop(call);
         }
     }
 }
 
-static void work(struct strongroom *client)
+static void run_pending(struct strongroom *client)
 {
     while (client->has_work) {
         client_read_clock(client);
-        loop_run_chores(client);
+        loop_run_background(client);
         routing_send(client);
-        client->has_work = !sr_list_is_empty(&client->chores);
+        client->has_work = !sr_list_is_empty(&client->background_calls);
         for (size_t i = 0; i < client->endpoint_count; i++) {
             endpoint_flush(client->endpoints[i]);
         }
     }
 }
 
-static void turn(struct strongroom *client, const struct epoll_event *events, int count)
+static void run_iteration(struct strongroom *client, const struct epoll_event *events, int count)
 {
     bool is_tick = false;
     client_read_clock(client);
@@ -127,18 +127,18 @@ static void turn(struct strongroom *client, const struct epoll_event *events, in
         }
     }
     if (is_tick) {
-        loop_run_chores(client);
+        loop_run_background(client);
         tick(client);
     }
     client->has_work = true;
-    work(client);
+    run_pending(client);
 }
 
 void loop_deliver(struct call *call)
 {
     struct strongroom *client = call->client;
-    if (call->is_chore) {
-        sr_list_append(&client->chores, &call->link);
+    if (call->is_background) {
+        sr_list_append(&client->background_calls, &call->link);
         client->has_work = true;
     } else if (call->done != NULL) {
         sr_list_append(&client->completions, &call->link);
@@ -166,7 +166,7 @@ void loop_notify(struct strongroom *client)
 static void drive(struct call *call)
 {
     struct strongroom *client = call->client;
-    work(client);
+    run_pending(client);
     if (call->state == CALL_READY) {
         return;
     }
@@ -176,7 +176,7 @@ static void drive(struct call *call)
     int count = epoll_wait(client->poller, events, EVENTS_MAX, -1);
     client_lock(client);
     client->driver = NULL;
-    turn(client, events, count);
+    run_iteration(client, events, count);
 }
 
 void loop_wait(struct call *call)
@@ -242,11 +242,11 @@ static void dispatch(struct strongroom *client)
     }
     if (client->driver == NULL) {
         struct epoll_event events[EVENTS_MAX];
-        turn(client, events, epoll_wait(client->poller, events, EVENTS_MAX, 0));
+        run_iteration(client, events, epoll_wait(client->poller, events, EVENTS_MAX, 0));
     }
     run_completions(client);
     if (client->driver == NULL) {
-        work(client);
+        run_pending(client);
     }
     client->is_dispatching = false;
 }
@@ -293,7 +293,7 @@ bool loop_open(struct strongroom *client, bool has_thread)
         !poll_in(client->outer, EPOLL_CTL_ADD, client->ready, EPOLLIN)) {
         return false;
     }
-    loop_hurry(client);
+    loop_use_fast_tick(client);
     errno = has_thread ? sr_thread_start(&client->thread, run_thread, client) : 0;
     client->has_thread = has_thread && errno == 0;
     return errno == 0;

@@ -19,13 +19,13 @@ void loop_close(struct strongroom *client);
 /* Tell endpoint_on_event of @events on @fd. @operation is that of epoll_ctl. False: no memory. */
 bool loop_poll(struct strongroom *client, int operation, int fd, uint32_t events);
 /* Tick often, since something is due soon. */
-void loop_hurry(struct strongroom *client);
+void loop_use_fast_tick(struct strongroom *client);
 /* Hand a call that has become ready to its owner. */
 void loop_deliver(struct call *call);
 /* Wake who has work. Call this before the mutex is given back. */
 void loop_notify(struct strongroom *client);
 /* Run the steps of the chores that are ready. */
-void loop_run_chores(struct strongroom *client);
+void loop_run_background(struct strongroom *client);
 /* Wait until @call is ready. The mutex is given back meanwhile. */
 void loop_wait(struct call *call);
 

@@ -18,7 +18,7 @@ bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, Protobuf
     return ret->data != NULL;
 }
 
-const char *key_range_mistake(struct strongroom_bytes key, const struct strongroom_options *options)
+const char *key_range_validate(struct strongroom_bytes key, const struct strongroom_options *options)
 {
     int ends = ((options->flags & STRONGROOM_PREFIX) != 0) +
                ((options->flags & STRONGROOM_FROM_KEY) != 0) + (options->end.size > 0);
@@ -105,7 +105,7 @@ Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct ke
     return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE);
 }
 
-const char *operation_delete_mistake(const struct strongroom_options *options)
+const char *operation_delete_validate(const struct strongroom_options *options)
 {
     bool is_narrowed = options != NULL && (options->limit != 0 || options->revision != 0 ||
                                            (options->flags & STRONGROOM_COUNT_ONLY) != 0);

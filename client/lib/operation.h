@@ -40,7 +40,7 @@ static inline struct strongroom_bytes bytes_of(ProtobufCBinaryData binary)
 /* Copy @bytes into @arena. False: no memory. */
 bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, ProtobufCBinaryData *ret);
 /* What is wrong with @key and @options, or NULL. */
-const char *key_range_mistake(struct strongroom_bytes key,
+const char *key_range_validate(struct strongroom_bytes key,
                               const struct strongroom_options *options);
 /* The keys that they name, copied into @arena. False: no memory. */
 bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
@@ -55,7 +55,7 @@ Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBin
 Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct key_range range,
                                           const struct strongroom_options *options);
 /* What in @options looks as if it made a delete smaller, and does not. NULL: nothing. */
-const char *operation_delete_mistake(const struct strongroom_options *options);
+const char *operation_delete_validate(const struct strongroom_options *options);
 /* A transaction without an else. */
 Etcdserverpb__RequestOp *operation_if(struct operation *operation,
                                       Etcdserverpb__Compare **conditions, size_t condition_count,

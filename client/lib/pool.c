@@ -16,8 +16,8 @@
 #define UNUSED_BYTES_MAX ((size_t)2 << 20)
 #endif
 
-struct pool_piece {
-    _Alignas(16) struct pool_piece *next;
+struct pool_block {
+    _Alignas(16) struct pool_block *next;
     size_t size; /* of the memory that follows */
 };
 
@@ -25,24 +25,24 @@ static void *pool_malloc(size_t size, void *arg)
 {
     struct pool *pool = arg;
     size_t class = (size + STEP_BYTES - 1) / STEP_BYTES;
-    struct pool_piece *piece = class < POOL_CLASSES ? pool->unused[class] : NULL;
-    if (piece != NULL) {
-        pool->unused[class] = piece->next;
-        pool->unused_bytes -= piece->size;
-        return piece + 1;
+    struct pool_block *block = class < POOL_CLASSES ? pool->unused[class] : NULL;
+    if (block != NULL) {
+        pool->unused[class] = block->next;
+        pool->unused_bytes -= block->size;
+        return block + 1;
     }
-    piece = sr_try_alloc(sizeof(*piece) + class * STEP_BYTES);
-    if (piece == NULL) {
+    block = sr_try_alloc(sizeof(*block) + class * STEP_BYTES);
+    if (block == NULL) {
         return NULL;
     }
-    piece->size = class * STEP_BYTES;
-    return piece + 1;
+    block->size = class * STEP_BYTES;
+    return block + 1;
 }
 
-static void free_piece(struct pool_piece *piece)
+static void free_block(struct pool_block *block)
 {
-    explicit_bzero(piece + 1, piece->size);
-    sr_free(piece);
+    explicit_bzero(block + 1, block->size);
+    sr_free(block);
 }
 
 static void pool_free(void *memory, void *arg)
@@ -51,15 +51,15 @@ static void pool_free(void *memory, void *arg)
     if (memory == NULL) {
         return;
     }
-    struct pool_piece *piece = (struct pool_piece *)memory - 1;
-    size_t class = piece->size / STEP_BYTES;
-    if (class >= POOL_CLASSES || pool->unused_bytes + piece->size > UNUSED_BYTES_MAX) {
-        free_piece(piece);
+    struct pool_block *block = (struct pool_block *)memory - 1;
+    size_t class = block->size / STEP_BYTES;
+    if (class >= POOL_CLASSES || pool->unused_bytes + block->size > UNUSED_BYTES_MAX) {
+        free_block(block);
         return;
     }
-    piece->next = pool->unused[class];
-    pool->unused[class] = piece;
-    pool->unused_bytes += piece->size;
+    block->next = pool->unused[class];
+    pool->unused[class] = block;
+    pool->unused_bytes += block->size;
 }
 
 static void *pool_calloc(size_t count, size_t size, void *arg)
@@ -72,7 +72,7 @@ static void *pool_realloc(void *memory, size_t size, void *arg)
 {
     void *other = pool_malloc(size, arg);
     if (other != NULL && memory != NULL) {
-        size_t before = ((struct pool_piece *)memory - 1)->size;
+        size_t before = ((struct pool_block *)memory - 1)->size;
         memcpy(other, memory, before < size ? before : size);
         pool_free(memory, arg);
     }
@@ -88,9 +88,9 @@ void pool_close(struct pool *pool)
 {
     for (size_t class = 0; class < POOL_CLASSES; class ++) {
         while (pool->unused[class] != NULL) {
-            struct pool_piece *piece = pool->unused[class];
-            pool->unused[class] = piece->next;
-            free_piece(piece);
+            struct pool_block *block = pool->unused[class];
+            pool->unused[class] = block->next;
+            free_block(block);
         }
     }
     pool->unused_bytes = 0;

@@ -12,7 +12,7 @@
 
 /* All zero is empty. */
 struct pool {
-    struct pool_piece *unused[POOL_CLASSES];
+    struct pool_block *unused[POOL_CLASSES];
     size_t unused_bytes;
 };
 

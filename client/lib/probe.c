@@ -16,12 +16,12 @@
 #include "client/lib/routing.h"
 #include "proto/strongroom.pb-c.h"
 
-#define EVERY_ALERT_MS 40 /* in the first seconds of a trouble */
+#define INTERVAL_ALERT_MS 40 /* in the first seconds of a trouble */
 #define LONG_ALERT_MS  3000
-#define EVERY_BUSY_MS  200 /* later; and a node that has calls of ours, or has no leader */
-#define EVERY_STREAM_MS                                                                            \
+#define INTERVAL_BUSY_MS  200 /* later; and a node that has calls of ours, or has no leader */
+#define INTERVAL_STREAM_MS                                                                            \
     1000 /* a node with streams, and the leader, which shows that it is behind */
-#define EVERY_IDLE_MS 5000
+#define INTERVAL_IDLE_MS 5000
 #define DEAD_MS       10000 /* beyond silence_ms */
 
 const struct method method_member_status = {"/strongroom.v1.Cluster/MemberStatus",
@@ -31,7 +31,7 @@ const struct method method_member_list = {"/etcdserverpb.Cluster/MemberList",
 const struct method method_status = {"/etcdserverpb.Maintenance/Status",
                                      &etcdserverpb__status_response__descriptor};
 
-static void ask(struct call *call, const struct method *method, call_step *then)
+static void send_probe(struct call *call, const struct method *method, call_step *then)
 {
     struct endpoint *endpoint = call->task;
     endpoint->probe = call;
@@ -49,14 +49,14 @@ static struct endpoint *responding_endpoint(struct call *call)
     if (call_is_ok(call) || call->result.grpc_code != 0) {
         return endpoint;
     }
-    if (connection_takes_calls(endpoint)) { /* one that stops gracefully still answers its calls */
+    if (connection_accepts_calls(endpoint)) { /* one that stops gracefully still answers its calls */
         endpoint_fail(endpoint, call->result.code == STRONGROOM_TIMEOUT ? "it does not answer"
                                                                         : call->message);
     }
     return NULL;
 }
 
-static void take_revision(struct endpoint *endpoint, int64_t revision)
+static void update_revision(struct endpoint *endpoint, int64_t revision)
 {
     struct strongroom *client = endpoint->client;
     struct node *node = &endpoint->node;
@@ -65,17 +65,17 @@ static void take_revision(struct endpoint *endpoint, int64_t revision)
     }
     client->revision = revision > client->revision ? revision : client->revision;
     if (revision > node->revision || revision == client->revision) {
-        node->behind_since_ms = 0;
-    } else if (node->behind_since_ms == 0) {
-        node->behind_since_ms = node->probed_ms;
+        node->lagging_since_ms = 0;
+    } else if (node->lagging_since_ms == 0) {
+        node->lagging_since_ms = node->probed_ms;
     }
     node->revision = revision;
     node->is_stuck =
-        node->behind_since_ms != 0 && node->probed_ms >= node->behind_since_ms + client->silence_ms;
+        node->lagging_since_ms != 0 && node->probed_ms >= node->lagging_since_ms + client->silence_ms;
 }
 
 /* False: the endpoint has failed. */
-static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseHeader *header)
+static bool check_header(struct endpoint *endpoint, const Etcdserverpb__ResponseHeader *header)
 {
     struct strongroom *client = endpoint->client;
     char reason[128] = "its answer has no header";
@@ -83,7 +83,7 @@ static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseH
         client->cluster_id = header->cluster_id;
         endpoint->other_cluster_id = 0;
         endpoint->node.id = header->member_id;
-        take_revision(endpoint, header->revision);
+        update_revision(endpoint, header->revision);
         return true;
     }
     if (header != NULL) {
@@ -95,14 +95,14 @@ static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseH
     return false;
 }
 
-static void take_leader(struct endpoint *endpoint, uint64_t leader, uint64_t term)
+static void update_leader(struct endpoint *endpoint, uint64_t leader, uint64_t term)
 {
     struct strongroom *client = endpoint->client;
     struct node *node = &endpoint->node;
     if (leader != 0 && (term > node->term || node->is_leaderless)) {
-        node->shunned_until_ms = 0;
+        node->avoid_until_ms = 0;
         node->waiting_since_ms = 0;
-        routing_news(client);
+        routing_wake_delayed(client);
     }
     node->term = term;
     node->is_leader = leader == node->id;
@@ -115,7 +115,7 @@ static void take_leader(struct endpoint *endpoint, uint64_t leader, uint64_t ter
 static void end_probe(struct endpoint *endpoint)
 {
     if (!endpoint->node.is_probed) {
-        routing_news(endpoint->client);
+        routing_wake_delayed(endpoint->client);
     }
     endpoint->node.is_probed = true;
     endpoint->failures = 0;
@@ -124,25 +124,25 @@ static void end_probe(struct endpoint *endpoint)
 /* ---- Members ---- */
 
 /* The list of a node without a leader may be old: it only adds. */
-static void begin_members(const struct endpoint *teller)
+static void mark_all_unlisted(const struct endpoint *reporter)
 {
-    const struct strongroom *client = teller->client;
-    for (size_t i = 0; i < client->endpoint_count && routing_is_healthy(teller); i++) {
-        client->endpoints[i]->is_unlisted = !client->endpoints[i]->is_given;
+    const struct strongroom *client = reporter->client;
+    for (size_t i = 0; i < client->endpoint_count && routing_is_healthy(reporter); i++) {
+        client->endpoints[i]->is_unlisted = !client->endpoints[i]->is_configured;
     }
 }
 
-static void take_member(struct strongroom *client, uint64_t id, char *const *urls, size_t count)
+static void add_member_endpoints(struct strongroom *client, uint64_t id, char *const *urls, size_t count)
 {
     bool is_reached = client->only_endpoints;
     for (size_t i = 0; i < client->endpoint_count; i++) {
-        is_reached |= client->endpoints[i]->is_given && client->endpoints[i]->node.id == id;
+        is_reached |= client->endpoints[i]->is_configured && client->endpoints[i]->node.id == id;
     }
     for (size_t i = 0; i < count && !is_reached; i++) {
         struct address address;
-        bool is_fit = address_parse(urls[i], strlen(urls[i]), &address) &&
+        bool is_valid = address_parse(urls[i], strlen(urls[i]), &address) &&
                       address.is_plain == client->is_plain;
-        struct endpoint *endpoint = is_fit ? endpoint_add(client, &address) : NULL;
+        struct endpoint *endpoint = is_valid ? endpoint_add(client, &address) : NULL;
         if (endpoint != NULL) {
             endpoint->is_unlisted = false;
         }
@@ -153,15 +153,15 @@ static void on_member_list(struct call *call)
 {
     struct endpoint *endpoint = responding_endpoint(call);
     const Etcdserverpb__MemberListResponse *list = call_is_ok(call) ? call->response : NULL;
-    if (endpoint == NULL || (list != NULL && !take_header(endpoint, list->header))) {
+    if (endpoint == NULL || (list != NULL && !check_header(endpoint, list->header))) {
         return;
     }
     end_probe(endpoint);
     if (list != NULL) {
-        begin_members(endpoint);
+        mark_all_unlisted(endpoint);
         for (size_t i = 0; i < list->n_members; i++) {
             const Etcdserverpb__Member *member = list->members[i];
-            take_member(call->client, member->id, member->clienturls, member->n_clienturls);
+            add_member_endpoints(call->client, member->id, member->clienturls, member->n_clienturls);
         }
     }
 }
@@ -174,9 +174,9 @@ static void list_members_if_due(struct call *call, struct endpoint *endpoint)
         node->is_leaderless = false;
         node->is_stuck = false;
     }
-    if (!node->is_probed || node->id == 0 || node->probed_ms - node->listed_ms >= EVERY_IDLE_MS) {
+    if (!node->is_probed || node->id == 0 || node->probed_ms - node->listed_ms >= INTERVAL_IDLE_MS) {
         node->listed_ms = node->probed_ms;
-        ask(call, &method_member_list, on_member_list);
+        send_probe(call, &method_member_list, on_member_list);
     }
 }
 
@@ -186,29 +186,29 @@ static void on_status(struct call *call)
 {
     struct endpoint *endpoint = responding_endpoint(call);
     const Etcdserverpb__StatusResponse *status = call_is_ok(call) ? call->response : NULL;
-    if (endpoint == NULL || (status != NULL && !take_header(endpoint, status->header))) {
+    if (endpoint == NULL || (status != NULL && !check_header(endpoint, status->header))) {
         return;
     }
     if (status != NULL) {
         endpoint->node.is_learner = status->islearner;
-        take_leader(endpoint, status->leader, status->raftterm);
+        update_leader(endpoint, status->leader, status->raftterm);
     }
     list_members_if_due(call, endpoint);
 }
 
-static void take_member_status(struct endpoint *endpoint,
+static void apply_member_status(struct endpoint *endpoint,
                                const Strongroom__V1__MemberStatusResponse *status)
 {
     struct strongroom *client = endpoint->client;
-    if (!take_header(endpoint, status->header)) {
+    if (!check_header(endpoint, status->header)) {
         return;
     }
-    take_leader(endpoint, status->leader, status->header->raft_term);
+    update_leader(endpoint, status->leader, status->header->raft_term);
     end_probe(endpoint);
     if (status->feature_level > client->feature_level) {
         client->feature_level = status->feature_level;
     }
-    begin_members(endpoint);
+    mark_all_unlisted(endpoint);
     for (size_t i = 0; i < status->n_members; i++) {
         const Strongroom__V1__Member *member = status->members[i];
         if (member->id == endpoint->node.id) {
@@ -216,7 +216,7 @@ static void take_member_status(struct endpoint *endpoint,
                 client->zone[0] != 0 && strcmp(member->zone, client->zone) == 0;
             endpoint->node.is_learner = member->role != STRONGROOM__V1__ROLE__VOTER;
         }
-        take_member(client, member->id, member->client_urls, member->n_client_urls);
+        add_member_endpoints(client, member->id, member->client_urls, member->n_client_urls);
     }
 }
 
@@ -227,10 +227,10 @@ static void on_member_status(struct call *call)
         return;
     }
     if (call_is_ok(call)) {
-        take_member_status(endpoint, call->response);
+        apply_member_status(endpoint, call->response);
     } else if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
         endpoint->node.is_etcd = true;
-        ask(call, &method_status, on_status);
+        send_probe(call, &method_status, on_status);
     } else if (endpoint->node.is_probed || sr_api_error_of_text(call->message) != SR_API_NONE) {
         list_members_if_due(call, endpoint);
     } else { /* a proxy may speak for an etcd, which must not be trusted with request ids */
@@ -245,17 +245,17 @@ static uint64_t period_ms(struct endpoint *endpoint)
         return 0;
     }
     if (client->now_ms < client->alert_until_ms) {
-        return client->now_ms - client->alert_since_ms < LONG_ALERT_MS ? EVERY_ALERT_MS
-                                                                       : EVERY_BUSY_MS;
+        return client->now_ms - client->alert_since_ms < LONG_ALERT_MS ? INTERVAL_ALERT_MS
+                                                                       : INTERVAL_BUSY_MS;
     }
-    bool is_idle = !routing_has_calls_but(endpoint, CALL_STREAM) && routing_is_healthy(endpoint) &&
-                   client->now_ms >= endpoint->node.shunned_until_ms;
+    bool is_idle = !routing_has_calls_except(endpoint, CALL_STREAM) && routing_is_healthy(endpoint) &&
+                   client->now_ms >= endpoint->node.avoid_until_ms;
     if (!is_idle) {
-        return EVERY_BUSY_MS;
+        return INTERVAL_BUSY_MS;
     }
     bool has_streams = !sr_list_is_empty(&endpoint->connection.calls);
-    return has_streams || (endpoint->node.is_leader && client->stream_count > 0) ? EVERY_STREAM_MS
-                                                                                 : EVERY_IDLE_MS;
+    return has_streams || (endpoint->node.is_leader && client->stream_count > 0) ? INTERVAL_STREAM_MS
+                                                                                 : INTERVAL_IDLE_MS;
 }
 
 void probe_tick(struct endpoint *endpoint)
@@ -263,7 +263,7 @@ void probe_tick(struct endpoint *endpoint)
     struct strongroom *client = endpoint->client;
     if (endpoint->probe != NULL ||
         client->now_ms - endpoint->node.probed_ms < period_ms(endpoint) ||
-        !connection_takes_calls(endpoint)) {
+        !connection_accepts_calls(endpoint)) {
         return;
     }
     struct call *call = call_new(client, endpoint);
@@ -274,8 +274,8 @@ void probe_tick(struct endpoint *endpoint)
     endpoint->node.probed_ms = client->now_ms;
     connection_ping(endpoint);
     if (endpoint->node.is_etcd) {
-        ask(call, &method_status, on_status);
+        send_probe(call, &method_status, on_status);
     } else {
-        ask(call, &method_member_status, on_member_status);
+        send_probe(call, &method_member_status, on_member_status);
     }
 }

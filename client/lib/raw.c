@@ -55,14 +55,14 @@ enum strongroom_code strongroom_call(struct strongroom *client, const char *meth
     return call_run(client, call, ret);
 }
 
-static void ask_raw(struct strongroom_stream *stream, struct call *feed)
+static void send_raw_request(struct strongroom_stream *stream, struct call *rpc)
 {
     struct raw_stream *raw = (struct raw_stream *)stream;
-    call_send_packed(feed, &raw->method, CALL_REPEATABLE | CALL_RAW | CALL_STREAM | CALL_LONG,
+    call_send_packed(rpc, &raw->method, CALL_REPEATABLE | CALL_RAW | CALL_STREAM | CALL_LONG,
                      raw->request, stream_on_end);
 }
 
-static bool take_raw(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed)
+static bool on_raw_message(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed)
 {
     (void)stream;
     const char *copy = call_copy(reader, &reader->arena,
@@ -74,10 +74,10 @@ static bool take_raw(struct strongroom_stream *stream, struct call *reader, stru
     return copy != NULL;
 }
 
-static bool raw_resumes(struct strongroom_stream *stream, const struct call *feed)
+static bool raw_should_resume(struct strongroom_stream *stream, const struct call *rpc)
 {
     (void)stream;
-    (void)feed;
+    (void)rpc;
     return false;
 }
 
@@ -87,8 +87,8 @@ enum strongroom_code strongroom_call_stream(struct strongroom *client, const cha
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret)
 {
-    static const struct stream_kind kind = {sizeof(struct raw_stream), ask_raw, take_raw,
-                                            raw_resumes};
+    static const struct stream_kind kind = {sizeof(struct raw_stream), send_raw_request, on_raw_message,
+                                            raw_should_resume};
     struct call *call = call_begin(client, &options);
     struct raw_stream *raw = call == NULL ? NULL : stream_new(call, &kind);
     if (raw != NULL) {

@@ -21,8 +21,8 @@
 
 #include "client/lib/kv.h"
 
-#define PAUSE_FIRST_MS 4
-#define PAUSE_MOST_MS  64
+#define BACKOFF_INITIAL_MS 4
+#define BACKOFF_MAX_MS  64
 #define NUMBER_BYTES   24
 #define FIRST_ENTRY    "00000000000000000001"
 
@@ -60,7 +60,7 @@ static bool read_number(struct call *call, const struct strongroom_record *recor
 static void on_read(struct call *call)
 {
     struct change *change = call->task;
-    if (!kv_take(call)) {
+    if (!kv_read_response(call)) {
         return;
     }
     struct strongroom_record current =
@@ -125,19 +125,19 @@ static void on_written(struct call *call)
 {
     struct change *change = call->task;
     struct strongroom_result *result = &call->result;
-    if (!kv_take(call)) {
+    if (!kv_read_response(call)) {
         return;
     }
     if (!result->succeeded && change->last_mod_revision < 0) {
-        call->maybe_done = false;
-        result->advice = "make the call again, as a new one";
+        call->outcome_unknown = false;
+        result->hint = "make the call again, as a new one";
         call_fail(call, STRONGROOM_TIMEOUT, "the call that is repeated had no effect");
     } else if (!result->succeeded && change->conflicts++ == 0) {
         on_first_conflict(call);
     } else if (!result->succeeded) {
         call_park(call, NULL,
                   call->client->now_ms + client_backoff_ms(call->client, change->conflicts - 2,
-                                                           PAUSE_FIRST_MS, PAUSE_MOST_MS),
+                                                           BACKOFF_INITIAL_MS, BACKOFF_MAX_MS),
                   read_current);
     } else if (change->modify == NULL &&
                (result->response_count < 2 || result->responses[1].record_count != 1)) {

@@ -33,7 +33,7 @@ static bool is_cluster_alive(const struct strongroom *client)
 static bool may_follow(const struct endpoint *endpoint)
 {
     const struct replacement *replacement = &endpoint->client->replacement;
-    return replacement->on_follow != NULL && endpoint->is_given &&
+    return replacement->on_follow != NULL && endpoint->is_configured &&
            endpoint->other_cluster_id != replacement->previous_id;
 }
 
@@ -73,7 +73,7 @@ static void follow(struct strongroom *client, uint64_t cluster_id)
     if (notice == NULL) {
         return; /* the next tick tries again */
     }
-    notice->is_chore = false;
+    notice->is_background = false;
     notice->done = replacement->on_follow;
     notice->arg = replacement->arg;
     client->call_count++;
@@ -91,7 +91,7 @@ static void follow(struct strongroom *client, uint64_t cluster_id)
     for (size_t i = 0; i < client->endpoint_count; i++) {
         struct endpoint *endpoint = client->endpoints[i];
         endpoint->failures = 0;
-        endpoint->is_unlisted = !endpoint->is_given;
+        endpoint->is_unlisted = !endpoint->is_configured;
         endpoint_fail(endpoint, "the client is connecting to the new cluster");
     }
 }

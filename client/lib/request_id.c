@@ -9,7 +9,7 @@
 #include "proto/level.h"
 
 /* The cluster promises ten minutes. The rest is for the way there, and for clocks that differ. */
-#define REMEMBERED_MS  (9 * 60 * 1000)
+#define DEDUP_WINDOW_MS  (9 * 60 * 1000)
 #define CLOCK_AHEAD_MS (60 * 1000)
 /* Below SR_FEATURE_LEVEL_TRUST it keeps the last 65,536 ids, which may be those of a second. */
 #define COUNTED_MS 1000
@@ -20,30 +20,30 @@ void request_id_make(struct call *call)
     uint8_t *bytes = call->result.request_id.bytes;
     sr_put_u64(bytes, client_clock_ms(CLOCK_REALTIME) << 16 | client->credentials.subject_hash);
     sr_put_u64(bytes + 8, client->next_id++);
-    call->id_born_ms = (int64_t)client->now_ms;
+    call->id_created_ms = (int64_t)client->now_ms;
 }
 
-void request_id_adopt(struct call *call, const struct strongroom_request_id *id)
+void request_id_reuse(struct call *call, const struct strongroom_request_id *id)
 {
     int64_t age_ms =
         (int64_t)client_clock_ms(CLOCK_REALTIME) - (int64_t)(sr_get_u64(id->bytes) >> 16);
     call->result.request_id = *id;
-    call->id_born_ms =
-        (int64_t)call->client->now_ms - (age_ms < -CLOCK_AHEAD_MS ? REMEMBERED_MS : age_ms);
+    call->id_created_ms =
+        (int64_t)call->client->now_ms - (age_ms < -CLOCK_AHEAD_MS ? DEDUP_WINDOW_MS : age_ms);
     call->is_repeat = true;
 }
 
-void request_id_forget(struct call *call)
+void request_id_clear(struct call *call)
 {
     call->result.request_id = (struct strongroom_request_id){{0}};
 }
 
-bool request_id_is_remembered(const struct call *call)
+bool request_id_is_deduplicated(const struct call *call)
 {
     const struct strongroom *client = call->client;
     bool counts = client->feature_level != 0 && client->feature_level < SR_FEATURE_LEVEL_TRUST;
     return sr_get_u64(call->result.request_id.bytes) != 0 &&
            (uint16_t)sr_get_u64(call->result.request_id.bytes) ==
                client->credentials.subject_hash &&
-           (int64_t)client->now_ms - call->id_born_ms < (counts ? COUNTED_MS : REMEMBERED_MS);
+           (int64_t)client->now_ms - call->id_created_ms < (counts ? COUNTED_MS : DEDUP_WINDOW_MS);
 }

@@ -13,10 +13,10 @@
 /* Give @call a new id. */
 void request_id_make(struct call *call);
 /* Let its next write have @id, which was sent before. */
-void request_id_adopt(struct call *call, const struct strongroom_request_id *id);
+void request_id_reuse(struct call *call, const struct strongroom_request_id *id);
 /* Its id is of no use: make it all zero. */
-void request_id_forget(struct call *call);
+void request_id_clear(struct call *call);
 /* Whether it has an id that the cluster still knows, if it ever did. */
-bool request_id_is_remembered(const struct call *call);
+bool request_id_is_deduplicated(const struct call *call);
 
 #endif

@@ -13,7 +13,7 @@
 
 static const struct {
     const char *name;
-    const char *advice;
+    const char *hint;
 } codes[] = {
     CODE(OK, ""),
     CODE(OUTCOME_UNKNOWN, "read the record to find out whether the write took effect"),
@@ -37,7 +37,7 @@ static const struct {
 
 #define CONSTANT(name, what, next)                                                                 \
     {                                                                                              \
-        .code = STRONGROOM_##name, .message = (what), .endpoint = "", .advice = (next)             \
+        .code = STRONGROOM_##name, .message = (what), .endpoint = "", .hint = (next)             \
     }
 
 static const struct strongroom_result constants[] = {
@@ -57,12 +57,12 @@ void result_explain(struct call *call)
     }
     result->message = call_is_ok(call) ? "" : call->message;
     result->endpoint = call->url;
-    result->advice = result->advice != NULL ? result->advice : codes[result->code].advice;
-    if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_remembered(call)) {
-        result->advice =
+    result->hint = result->hint != NULL ? result->hint : codes[result->code].hint;
+    if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_deduplicated(call)) {
+        result->hint =
             "repeat the call with its request id within nine minutes: it takes effect once";
     } else if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
-        request_id_forget(call);
+        request_id_clear(call);
     }
 }
 

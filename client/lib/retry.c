@@ -15,19 +15,19 @@
 #include "client/lib/routing.h"
 #include "proto/api_error.h"
 
-#define PAUSE_FIRST_MS 10
-#define PAUSE_MOST_MS  500
+#define BACKOFF_INITIAL_MS 10
+#define BACKOFF_MAX_MS  500
 
-enum verdict {
+enum retry_flags {
     NO_EFFECT = 1 << 0,
-    AGAIN = 1 << 1,
-    ELSEWHERE = 1 << 2,
-    SETTLED = 1 << 3, /* each attempt has got, or would get, this answer */
+    RETRYABLE = 1 << 1,
+    AVOID_NODE = 1 << 2,
+    DEFINITIVE = 1 << 3, /* each attempt has got, or would get, this answer */
 };
 
 bool retry_is_safe(const struct call *call)
 {
-    return call_has(call, CALL_REPEATABLE) || request_id_is_remembered(call);
+    return call_has(call, CALL_REPEATABLE) || request_id_is_deduplicated(call);
 }
 
 static bool is_tried_once(const struct call *call)
@@ -40,20 +40,20 @@ static void try_again(struct call *call)
 {
     struct strongroom *client = call->client;
     bool is_etcd = call->attempt.is_to_etcd;
-    call_withdraw(call);
+    call_dequeue(call);
     routing_alert(client);
     if (call_has(call, CALL_STREAM) &&
         call->attempt.has_data) { /* its owner knows where to go on */
         call->is_broken = true;
         call_fail(call, STRONGROOM_UNAVAILABLE, "%s", call->message);
-    } else if (call->maybe_done && is_etcd && call_has(call, CALL_HAS_ID)) {
+    } else if (call->outcome_unknown && is_etcd && call_has(call, CALL_HAS_ID)) {
         call_fail(call, STRONGROOM_UNAVAILABLE, "%s; an etcd knows no request ids", call->message);
-    } else if (call->maybe_done && !retry_is_safe(call)) {
+    } else if (call->outcome_unknown && !retry_is_safe(call)) {
         call_fail(call, STRONGROOM_UNAVAILABLE, "%s", call->message);
     } else {
         routing_delay(call, call->tries == 0 ? 0
                                              : client_backoff_ms(client, call->tries - 1,
-                                                                 PAUSE_FIRST_MS, PAUSE_MOST_MS));
+                                                                 BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
         call->tries++;
     }
 }
@@ -68,16 +68,16 @@ void retry_broken(struct call *call, const char *reason)
     }
 }
 
-static unsigned verdict_of_code(const struct call *call)
+static unsigned classify_grpc_code(const struct call *call)
 {
     switch (call->attempt.grpc_code) {
     case SR_GRPC_UNAVAILABLE:
     case SR_GRPC_DEADLINE_EXCEEDED:
     case SR_GRPC_CANCELLED:
-        return AGAIN | ELSEWHERE;
+        return RETRYABLE | AVOID_NODE;
     case SR_GRPC_NOT_FOUND:
     case SR_GRPC_OUT_OF_RANGE:
-        return NO_EFFECT | (call_has(call, CALL_HAS_ID) ? SETTLED : 0);
+        return NO_EFFECT | (call_has(call, CALL_HAS_ID) ? DEFINITIVE : 0);
     case SR_GRPC_INVALID_ARGUMENT:
     case SR_GRPC_PERMISSION_DENIED:
     case SR_GRPC_RESOURCE_EXHAUSTED:
@@ -89,18 +89,18 @@ static unsigned verdict_of_code(const struct call *call)
         return NO_EFFECT;
     default: /* an etcd passes these on without a code */
         return strncmp(call->message, "raft", 4) == 0 || strncmp(call->message, "context ", 8) == 0
-                   ? AGAIN
+                   ? RETRYABLE
                    : 0;
     }
 }
 
-static unsigned verdict_of(const struct call *call, enum sr_api_error error)
+static unsigned classify_error(const struct call *call, enum sr_api_error error)
 {
     bool is_etcd = call->attempt.is_to_etcd;
     switch (error) {
     case SR_API_NO_LEADER:
     case SR_API_TOO_MANY_REQUESTS:
-    case SR_API_CLUSTER_UNKNOWN:
+    case SR_API_MEMBERSHIP_UNKNOWN:
     case SR_API_BACKUP_NO_CATALOG:
     case SR_API_MEMBER_LEAVING:
     case SR_API_LEASES_LEVEL:
@@ -109,18 +109,18 @@ static unsigned verdict_of(const struct call *call, enum sr_api_error error)
     case SR_API_AUTH_PENDING:
     case SR_API_LOGINS_BUSY:
     case SR_API_AUTH_REVISION_OLD:
-        return NO_EFFECT | AGAIN;
+        return NO_EFFECT | RETRYABLE;
     case SR_API_NOT_FOR_LEARNER:
     case SR_API_UNHEALTHY:
     case SR_API_QUARANTINED:
     case SR_API_STORE_FAILED:
-        return NO_EFFECT | AGAIN | ELSEWHERE;
+        return NO_EFFECT | RETRYABLE | AVOID_NODE;
     case SR_API_LEADER_CHANGED:
-        return AGAIN | (is_etcd ? 0 : NO_EFFECT);
+        return RETRYABLE | (is_etcd ? 0 : NO_EFFECT);
     case SR_API_STOPPED:
-        return AGAIN | ELSEWHERE | (is_etcd ? 0 : NO_EFFECT);
+        return RETRYABLE | AVOID_NODE | (is_etcd ? 0 : NO_EFFECT);
     case SR_API_NO_SPACE: /* an etcd may apply the write that fills it; here it may be one node's */
-        return is_etcd ? 0 : NO_EFFECT | (call->tries < 2 ? AGAIN | ELSEWHERE : 0);
+        return is_etcd ? 0 : NO_EFFECT | (call->tries < 2 ? RETRYABLE | AVOID_NODE : 0);
     case SR_API_NOT_ENOUGH_STARTED:
         return NO_EFFECT;
     case SR_API_RESULT_NOT_STORED:
@@ -129,9 +129,9 @@ static unsigned verdict_of(const struct call *call, enum sr_api_error error)
     case SR_API_KEY_TOO_LONG:
     case SR_API_TOO_MANY_OPS:
     case SR_API_DUPLICATE_KEY:
-        return SETTLED;
+        return DEFINITIVE;
     default:
-        return verdict_of_code(call);
+        return classify_grpc_code(call);
     }
 }
 
@@ -161,16 +161,16 @@ void retry_rejected(struct call *call)
 {
     struct endpoint *endpoint = call->attempt.endpoint;
     enum sr_api_error error = sr_api_error_of_text(call->message);
-    unsigned verdict = verdict_of(call, error);
-    if ((verdict & (NO_EFFECT | SETTLED)) != 0) {
+    unsigned retry_flags = classify_error(call, error);
+    if ((retry_flags & (NO_EFFECT | DEFINITIVE)) != 0) {
         call->attempt.sent_bytes = 0;
     }
-    call->maybe_done &= (verdict & SETTLED) == 0;
+    call->outcome_unknown &= (retry_flags & DEFINITIVE) == 0;
     endpoint->node.is_leaderless |= error == SR_API_NO_LEADER;
-    if ((verdict & ELSEWHERE) != 0) {
-        routing_shun(endpoint);
+    if ((retry_flags & AVOID_NODE) != 0) {
+        routing_avoid(endpoint);
     }
-    if (login_may_help(call, error) || ((verdict & AGAIN) != 0 && !is_tried_once(call))) {
+    if (login_should_retry(call, error) || ((retry_flags & RETRYABLE) != 0 && !is_tried_once(call))) {
         try_again(call);
     } else {
         call->result.grpc_code = call->attempt.grpc_code;

@@ -23,7 +23,7 @@
 #define ALERT_MS        600
 #define DRAIN_TIMEOUT_MS 30000
 #define RECONNECT_MS    5000 /* longer than an election */
-#define SHUN_MS         2000
+#define AVOID_MS         2000
 /* A stream stays through the moment in which its node has not heard of a new leader yet. */
 #define STREAM_GRACE_MS 150
 
@@ -33,13 +33,13 @@ static bool has_lasted(const struct endpoint *endpoint, uint64_t since_ms, uint6
            endpoint->client->now_ms - since_ms >= ms + 2 * endpoint->node.round_trip_ms;
 }
 
-static bool is_silent(const struct endpoint *endpoint)
+static bool is_unresponsive(const struct endpoint *endpoint)
 {
     return endpoint->probe != NULL &&
            has_lasted(endpoint, endpoint->node.quiet_since_ms, endpoint->client->silence_ms);
 }
 
-static bool is_cut_off(const struct endpoint *endpoint)
+static bool is_partitioned(const struct endpoint *endpoint)
 {
     const struct node *node = &endpoint->node;
     return node->is_leaderless || node->is_stuck ||
@@ -48,17 +48,17 @@ static bool is_cut_off(const struct endpoint *endpoint)
 
 static bool is_usable(const struct endpoint *endpoint)
 {
-    return endpoint->node.is_probed && !is_silent(endpoint) && connection_takes_calls(endpoint);
+    return endpoint->node.is_probed && !is_unresponsive(endpoint) && connection_accepts_calls(endpoint);
 }
 
-static bool is_shunned(const struct endpoint *endpoint)
+static bool is_avoided(const struct endpoint *endpoint)
 {
-    return endpoint->client->now_ms < endpoint->node.shunned_until_ms;
+    return endpoint->client->now_ms < endpoint->node.avoid_until_ms;
 }
 
 bool routing_is_healthy(const struct endpoint *endpoint)
 {
-    return is_usable(endpoint) && !is_cut_off(endpoint);
+    return is_usable(endpoint) && !is_partitioned(endpoint);
 }
 
 /* The greater, the better. Each reason outweighs all that come after it. */
@@ -67,9 +67,9 @@ static unsigned rank(const struct endpoint *endpoint, const struct call *call)
     const struct node *node = &endpoint->node;
     const bool reasons[] = {
         node->id != 0, /* it has shown that it is of our cluster */
-        !is_cut_off(endpoint),
+        !is_partitioned(endpoint),
         !node->is_learner,
-        !is_shunned(endpoint),
+        !is_avoided(endpoint),
         !endpoint->is_unlisted,
         node->is_leader && call_has(call, CALL_TO_LEADER),
         node->is_in_zone,
@@ -80,7 +80,7 @@ static unsigned rank(const struct endpoint *endpoint, const struct call *call)
     for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
         sum = sum << 1 | reasons[i];
     }
-    return sum << 8 | endpoint->lot;
+    return sum << 8 | endpoint->tiebreaker;
 }
 
 static struct endpoint *choose(const struct call *call)
@@ -88,9 +88,9 @@ static struct endpoint *choose(const struct call *call)
     struct endpoint *best = NULL;
     for (size_t i = 0; i < call->client->endpoint_count; i++) {
         struct endpoint *endpoint = call->client->endpoints[i];
-        bool is_stranger =
+        bool is_unverified =
             endpoint->node.id == 0 && call->client->cluster_id != 0 && !call_has(call, CALL_LOGIN);
-        if (is_usable(endpoint) && !is_stranger &&
+        if (is_usable(endpoint) && !is_unverified &&
             (best == NULL || rank(endpoint, call) > rank(best, call))) {
             best = endpoint;
         }
@@ -98,14 +98,14 @@ static struct endpoint *choose(const struct call *call)
     return best;
 }
 
-static const char *trouble_of(const struct endpoint *endpoint)
+static const char *describe_problem(const struct endpoint *endpoint)
 {
     return endpoint->failures > 0                             ? endpoint->failure
-           : endpoint->state == ENDPOINT_LOOKING_UP           ? "the name is not resolved yet"
-           : !endpoint->node.is_probed || is_silent(endpoint) ? "it does not answer"
-           : !connection_takes_calls(endpoint)                ? "it is stopping"
+           : endpoint->state == ENDPOINT_RESOLVING           ? "the name is not resolved yet"
+           : !endpoint->node.is_probed || is_unresponsive(endpoint) ? "it does not answer"
+           : !connection_accepts_calls(endpoint)                ? "it is stopping"
            : endpoint->node.is_stuck                          ? "it has fallen behind"
-           : is_cut_off(endpoint)                             ? "it has no leader"
+           : is_partitioned(endpoint)                             ? "it has no leader"
            : !connection_has_capacity(endpoint)                   ? "it takes no more calls at a time"
                                                               : NULL;
 }
@@ -113,17 +113,17 @@ static const char *trouble_of(const struct endpoint *endpoint)
 void routing_fail(struct call *call, enum strongroom_code code, const char *what)
 {
     const struct strongroom *client = call->client;
-    char troubles[CALL_MESSAGE_BYTES] = "";
+    char problems[CALL_MESSAGE_BYTES] = "";
     size_t used = 0;
-    for (size_t i = 0; i < client->endpoint_count && used < sizeof(troubles); i++) {
-        const char *trouble = trouble_of(client->endpoints[i]);
-        if (trouble != NULL) {
-            used += (size_t)snprintf(troubles + used, sizeof(troubles) - used, "; %s: %s",
-                                     client->endpoints[i]->address.url, trouble);
+    for (size_t i = 0; i < client->endpoint_count && used < sizeof(problems); i++) {
+        const char *problem = describe_problem(client->endpoints[i]);
+        if (problem != NULL) {
+            used += (size_t)snprintf(problems + used, sizeof(problems) - used, "; %s: %s",
+                                     client->endpoints[i]->address.url, problem);
         }
     }
     call_fail(call, code, "%s%s%s%s%s", what, client->login.is_awaited ? " before the login" : "",
-              call->message[0] != 0 ? "; the last attempt: " : "", call->message, troubles);
+              call->message[0] != 0 ? "; the last attempt: " : "", call->message, problems);
 }
 
 /* ---- Sending ---- */
@@ -141,7 +141,7 @@ void routing_delay(struct call *call, uint64_t ms)
     }
 }
 
-void routing_news(struct strongroom *client)
+void routing_wake_delayed(struct strongroom *client)
 {
     sr_list_each (at, &client->delayed) {
         routing_delay(call_of(at), 0);
@@ -161,11 +161,11 @@ static bool have_all_failed(const struct strongroom *client)
 static void send_to(struct endpoint *endpoint, struct call *call)
 {
     if (endpoint->node.is_etcd) {
-        request_id_forget(call);
-    } else if (call_has(call, CALL_HAS_ID) && !call->maybe_done) {
+        request_id_clear(call);
+    } else if (call_has(call, CALL_HAS_ID) && !call->outcome_unknown) {
         request_id_make(call);
     }
-    if (call->maybe_done && !retry_is_safe(call)) {
+    if (call->outcome_unknown && !retry_is_safe(call)) {
         call_fail(call, STRONGROOM_OUTCOME_UNKNOWN, "an etcd knows no request ids");
     } else {
         connection_send(endpoint, call);
@@ -184,7 +184,7 @@ void routing_send(struct strongroom *client)
             call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
         } else if (client->now_ms >= call->deadline_ms) {
             routing_fail(call, STRONGROOM_TIMEOUT, "the deadline has passed");
-        } else if (call->maybe_done && !retry_is_safe(call)) {
+        } else if (call->outcome_unknown && !retry_is_safe(call)) {
             call_fail(call, STRONGROOM_OUTCOME_UNKNOWN,
                       "the cluster may no longer remember the request id, or it is of another "
                       "certificate");
@@ -210,47 +210,47 @@ void routing_alert(struct strongroom *client)
         client->alert_since_ms = client->now_ms;
     }
     client->alert_until_ms = client->now_ms + ALERT_MS;
-    loop_hurry(client);
+    loop_use_fast_tick(client);
 }
 
-void routing_shun(struct endpoint *endpoint)
+void routing_avoid(struct endpoint *endpoint)
 {
-    endpoint->node.shunned_until_ms = endpoint->client->now_ms + SHUN_MS;
+    endpoint->node.avoid_until_ms = endpoint->client->now_ms + AVOID_MS;
 }
 
-static bool may_move(const struct endpoint *from, const struct call *call)
+static bool can_fail_over(const struct endpoint *from, const struct call *call)
 {
     /* Each move doubles its patience, so that a call which simply takes long gets through. */
-    uint64_t timeout_ms = call->moves == 0 ? 0 : (uint64_t)from->client->silence_ms << call->moves;
+    uint64_t timeout_ms = call->failovers == 0 ? 0 : (uint64_t)from->client->silence_ms << call->failovers;
     if (call_has(call, CALL_PROBE) || !retry_is_safe(call) ||
         !has_lasted(from, call->attempt.sent_ms, timeout_ms)) {
         return false;
     }
     if (call_has(call, CALL_LONG)) {
         bool is_lost = call_has(call, CALL_RAW) && call->attempt.has_data;
-        return !is_lost && (is_silent(from) ||
+        return !is_lost && (is_unresponsive(from) ||
                             (call_has(call, CALL_NEEDS_LEADER) &&
                              has_lasted(from, from->node.unhealthy_since_ms, STREAM_GRACE_MS)));
     }
-    return is_silent(from) || (!call->attempt.has_data && (is_cut_off(from) || is_shunned(from)));
+    return is_unresponsive(from) || (!call->attempt.has_data && (is_partitioned(from) || is_avoided(from)));
 }
 
-static void move_calls(struct endpoint *from)
+static void fail_over_calls(struct endpoint *from)
 {
-    const char *trouble = trouble_of(from);
+    const char *problem = describe_problem(from);
     sr_list_each (at, &from->connection.calls) {
         struct call *call = call_of(at);
-        const struct endpoint *to = may_move(from, call) ? choose(call) : NULL;
-        if (to != NULL && to != from && !is_cut_off(to) &&
-            !(is_shunned(to) && routing_is_healthy(from))) {
-            call->moves++;
+        const struct endpoint *to = can_fail_over(from, call) ? choose(call) : NULL;
+        if (to != NULL && to != from && !is_partitioned(to) &&
+            !(is_avoided(to) && routing_is_healthy(from))) {
+            call->failovers++;
             call->tries = 0;
-            retry_broken(call, trouble != NULL ? trouble : "it took too long");
+            retry_broken(call, problem != NULL ? problem : "it took too long");
         }
     }
 }
 
-bool routing_has_calls_but(struct endpoint *endpoint, unsigned traits)
+bool routing_has_calls_except(struct endpoint *endpoint, unsigned traits)
 {
     sr_list_each (at, &endpoint->connection.calls) {
         if (!call_has(call_of(at), traits)) {
@@ -265,7 +265,7 @@ bool routing_has_calls_but(struct endpoint *endpoint, unsigned traits)
 static bool should_reconnect(const struct endpoint *endpoint)
 {
     const struct strongroom *client = endpoint->client;
-    bool should = endpoint->is_given && is_cut_off(endpoint) &&
+    bool should = endpoint->is_configured && is_partitioned(endpoint) &&
                   has_lasted(endpoint, endpoint->node.unhealthy_since_ms, RECONNECT_MS);
     for (size_t i = 0; should && i < client->endpoint_count; i++) {
         should = !routing_is_healthy(client->endpoints[i]);
@@ -273,16 +273,16 @@ static bool should_reconnect(const struct endpoint *endpoint)
     return should;
 }
 
-static void look_after(struct endpoint *endpoint)
+static void check_endpoint(struct endpoint *endpoint)
 {
     struct strongroom *client = endpoint->client;
     struct node *node = &endpoint->node;
     if (has_lasted(endpoint, node->waiting_since_ms, (uint64_t)2 * client->silence_ms)) {
-        routing_shun(endpoint);
+        routing_avoid(endpoint);
         node->waiting_since_ms = 0;
     } else if (has_lasted(endpoint, node->waiting_since_ms, SLOW_MS)) {
         routing_alert(client);
-    } else if (node->waiting_since_ms == 0 && routing_has_calls_but(endpoint, CALL_LONG)) {
+    } else if (node->waiting_since_ms == 0 && routing_has_calls_except(endpoint, CALL_LONG)) {
         node->waiting_since_ms = client->now_ms;
     }
     if (routing_is_healthy(endpoint) || !node->is_probed) {
@@ -291,17 +291,17 @@ static void look_after(struct endpoint *endpoint)
         node->unhealthy_since_ms = client->now_ms;
         routing_alert(client);
     }
-    if (node->unhealthy_since_ms != 0 || is_shunned(endpoint)) {
-        move_calls(endpoint);
+    if (node->unhealthy_since_ms != 0 || is_avoided(endpoint)) {
+        fail_over_calls(endpoint);
     }
     probe_tick(endpoint);
     /* After GOAWAY there are no probes, and a stream would keep the connection for ever. */
-    if (!connection_takes_calls(endpoint) &&
-        (!routing_has_calls_but(endpoint, CALL_STREAM | CALL_PROBE) ||
+    if (!connection_accepts_calls(endpoint) &&
+        (!routing_has_calls_except(endpoint, CALL_STREAM | CALL_PROBE) ||
          has_lasted(endpoint, node->quiet_since_ms, DRAIN_TIMEOUT_MS))) {
         endpoint_fail(endpoint, "the node ended the connection");
     } else if (should_reconnect(endpoint)) {
-        endpoint_fail(endpoint, trouble_of(endpoint));
+        endpoint_fail(endpoint, describe_problem(endpoint));
     }
 }
 
@@ -312,7 +312,7 @@ void routing_tick(struct strongroom *client)
         if (endpoint->is_unlisted && sr_list_is_empty(&endpoint->connection.calls)) {
             endpoint_remove(client, i);
         } else if (endpoint->state == ENDPOINT_CONNECTED) {
-            look_after(endpoint);
+            check_endpoint(endpoint);
         } else {
             endpoint_tick(endpoint);
         }

@@ -14,16 +14,16 @@ void routing_tick(struct strongroom *client);
 /* Send the queued @call in @ms, or when there is news. */
 void routing_delay(struct call *call, uint64_t ms);
 /* There is a new node, leader or token: delayed calls need not wait any longer. */
-void routing_news(struct strongroom *client);
+void routing_wake_delayed(struct strongroom *client);
 /* Something is wrong: probe all nodes often for a while. */
 void routing_alert(struct strongroom *client);
 /* Prefer other nodes for a while. */
-void routing_shun(struct endpoint *endpoint);
+void routing_avoid(struct endpoint *endpoint);
 /* Whether the node answers, and follows the newest leader that we know of. */
 bool routing_is_healthy(const struct endpoint *endpoint);
 /* Fail @call with @what, and with all that is known to stand in its way. */
 void routing_fail(struct call *call, enum strongroom_code code, const char *what);
 /* Whether the connection of @endpoint has a call with none of @traits. */
-bool routing_has_calls_but(struct endpoint *endpoint, unsigned traits);
+bool routing_has_calls_except(struct endpoint *endpoint, unsigned traits);
 
 #endif

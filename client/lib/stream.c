@@ -12,8 +12,8 @@
 #define STREAMS_MAX     2048 /* half of what a connection carries */
 #define KEPT_BYTES_MAX  ((size_t)4 << 20)
 #define ARENA_BYTES_MAX ((size_t)1 << 30)
-#define PAUSE_FIRST_MS  10
-#define PAUSE_MOST_MS   200
+#define BACKOFF_INITIAL_MS  10
+#define BACKOFF_MAX_MS   200
 
 static void pump(struct strongroom_stream *stream);
 
@@ -42,9 +42,9 @@ void *stream_new(struct call *call, const struct stream_kind *kind)
 
 void stream_restart(struct strongroom_stream *stream)
 {
-    call_drop(stream->feed);
-    stream->feed = NULL;
-    stream->input.size = stream->taken_bytes = stream->owed_bytes = 0;
+    call_drop(stream->rpc);
+    stream->rpc = NULL;
+    stream->input.size = stream->consumed_bytes = stream->unacked_bytes = 0;
 }
 
 void stream_end(struct strongroom_stream *stream, enum strongroom_code code, const char *message)
@@ -73,11 +73,11 @@ void stream_free(struct strongroom_stream *stream)
     }
 }
 
-bool stream_is_fed(const struct strongroom_stream *stream)
+bool stream_is_live(const struct strongroom_stream *stream)
 {
-    const struct call *feed = stream->feed;
-    return feed != NULL && feed->state == CALL_SENT && feed->attempt.has_data &&
-           routing_is_healthy(feed->attempt.endpoint);
+    const struct call *rpc = stream->rpc;
+    return rpc != NULL && rpc->state == CALL_SENT && rpc->attempt.has_data &&
+           routing_is_healthy(rpc->attempt.endpoint);
 }
 
 /* ---- The feed ---- */
@@ -87,53 +87,53 @@ static struct call *reader_of(const struct strongroom_stream *stream)
     return sr_list_is_empty(&stream->readers) ? NULL : call_of(stream->readers.next);
 }
 
-static void on_data(struct call *feed, size_t size)
+static void on_data(struct call *rpc, size_t size)
 {
-    struct strongroom_stream *stream = feed->task;
-    stream->owed_bytes += size;
+    struct strongroom_stream *stream = rpc->task;
+    stream->unacked_bytes += size;
     stream->flags = 0; /* FAIL_FAST was for the call that opened it */
-    stream->login = feed->attempt.login;
-    memcpy(stream->url, feed->url, sizeof(stream->url));
+    stream->login = rpc->attempt.login;
+    memcpy(stream->url, rpc->url, sizeof(stream->url));
     pump(stream);
 }
 
-void stream_on_end(struct call *feed)
+void stream_on_end(struct call *rpc)
 {
-    struct strongroom_stream *stream = feed->task;
-    stream->feed = NULL;
-    memcpy(stream->url, feed->url, sizeof(stream->url));
-    if (feed->result.code == STRONGROOM_NO_MEMORY && !call_has(feed, CALL_RAW)) {
+    struct strongroom_stream *stream = rpc->task;
+    stream->rpc = NULL;
+    memcpy(stream->url, rpc->url, sizeof(stream->url));
+    if (rpc->result.code == STRONGROOM_NO_MEMORY && !call_has(rpc, CALL_RAW)) {
         if (reader_of(stream) != NULL) { /* the next one asks again */
             call_fail_no_memory(reader_of(stream));
         }
         return;
     }
-    if (!stream->kind->resumes(stream, feed)) {
-        stream->end = call_is_ok(feed) ? STRONGROOM_END : feed->result.code;
-        stream->grpc_code = feed->result.grpc_code;
+    if (!stream->kind->should_resume(stream, rpc)) {
+        stream->end = call_is_ok(rpc) ? STRONGROOM_END : rpc->result.code;
+        stream->grpc_code = rpc->result.grpc_code;
         snprintf(stream->message, sizeof(stream->message), "%s",
-                 call_is_ok(feed) ? "the stream has ended" : feed->message);
+                 call_is_ok(rpc) ? "the stream has ended" : rpc->message);
     }
     pump(stream);
 }
 
-static bool begin_feed(struct strongroom_stream *stream)
+static bool start_rpc(struct strongroom_stream *stream)
 {
     stream_restart(stream);
-    struct call *feed = call_new(stream->client, stream);
-    if (feed == NULL) {
+    struct call *rpc = call_new(stream->client, stream);
+    if (rpc == NULL) {
         return false;
     }
-    stream->feed = feed;
-    feed->flags = stream->flags;
-    feed->input = &stream->input;
-    feed->on_data = on_data;
-    stream->kind->ask(stream, feed);
-    if (stream->idle_feeds > 1 && feed->state == CALL_QUEUED) {
-        routing_delay(feed, client_backoff_ms(stream->client, stream->idle_feeds - 2,
-                                              PAUSE_FIRST_MS, PAUSE_MOST_MS));
+    stream->rpc = rpc;
+    rpc->flags = stream->flags;
+    rpc->input = &stream->input;
+    rpc->on_data = on_data;
+    stream->kind->send_request(stream, rpc);
+    if (stream->idle_rpcs > 1 && rpc->state == CALL_QUEUED) {
+        routing_delay(rpc, client_backoff_ms(stream->client, stream->idle_rpcs - 2,
+                                              BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
     }
-    stream->idle_feeds++;
+    stream->idle_rpcs++;
     return true;
 }
 
@@ -142,11 +142,11 @@ static bool begin_feed(struct strongroom_stream *stream)
 /* False: no whole message has arrived. */
 static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
 {
-    size_t left = stream->input.size - stream->taken_bytes;
+    size_t left = stream->input.size - stream->consumed_bytes;
     if (left < GRPC_PREFIX_BYTES) {
         return false;
     }
-    const uint8_t *prefix = stream->input.data + stream->taken_bytes;
+    const uint8_t *prefix = stream->input.data + stream->consumed_bytes;
     *ret = (struct sr_bytes){prefix + GRPC_PREFIX_BYTES, sr_get_u32(prefix + 1)};
     if (prefix[0] != 0 || ret->size > GRPC_MESSAGE_BYTES_MAX) {
         stream_end(stream, STRONGROOM_PROTOCOL, "a message is compressed, or larger than 256 MiB");
@@ -158,16 +158,16 @@ static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
 /* All whole messages are taken: let the server send more. */
 static void release_input(struct strongroom_stream *stream)
 {
-    if (stream->taken_bytes > 0) {
-        sr_buf_consume(&stream->input, stream->taken_bytes);
-        stream->taken_bytes = 0;
+    if (stream->consumed_bytes > 0) {
+        sr_buf_consume(&stream->input, stream->consumed_bytes);
+        stream->consumed_bytes = 0;
     }
     if (stream->input.size == 0 && stream->input.capacity > KEPT_BYTES_MAX) {
         sr_buf_close(&stream->input);
     }
-    if (stream->owed_bytes > 0 && stream->feed != NULL && stream->feed->state == CALL_SENT) {
-        connection_consume(stream->feed, stream->owed_bytes);
-        stream->owed_bytes = 0;
+    if (stream->unacked_bytes > 0 && stream->rpc != NULL && stream->rpc->state == CALL_SENT) {
+        connection_consume(stream->rpc, stream->unacked_bytes);
+        stream->unacked_bytes = 0;
     }
 }
 
@@ -183,11 +183,11 @@ static void pump(struct strongroom_stream *stream)
         memcpy(reader->url, stream->url, sizeof(reader->url));
     }
     for (; peek(stream, &packed); reader = reader_of(stream)) {
-        if (reader == NULL || !stream->kind->take(stream, reader, packed)) {
+        if (reader == NULL || !stream->kind->on_message(stream, reader, packed)) {
             return;
         }
         if (stream->input.size > 0) { /* or else the kind has dropped all of it */
-            stream->taken_bytes += GRPC_PREFIX_BYTES + packed.size;
+            stream->consumed_bytes += GRPC_PREFIX_BYTES + packed.size;
         }
     }
     release_input(stream);
@@ -195,7 +195,7 @@ static void pump(struct strongroom_stream *stream)
         stream_end(stream, STRONGROOM_PROTOCOL, "the stream ends within a message");
     }
     if (stream->end == STRONGROOM_OK) {
-        if (stream->feed == NULL && !begin_feed(stream) && reader != NULL) {
+        if (stream->rpc == NULL && !start_rpc(stream) && reader != NULL) {
             call_fail_no_memory(reader);
         }
     } else if (reader != NULL) {

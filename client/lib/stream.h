@@ -14,12 +14,12 @@
 struct stream_kind {
     size_t size; /* of the struct that begins with the stream */
     /* Send the request for what has not been taken yet, with stream_on_end as its step. */
-    void (*ask)(struct strongroom_stream *stream, struct call *feed);
+    void (*send_request)(struct strongroom_stream *stream, struct call *rpc);
     /* Look at the message @packed, and finish @reader if it is worth telling. False: keep the
      * message for the next reader; this one is finished or has failed. */
-    bool (*take)(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed);
-    /* Whether to ask again after @feed has ended. */
-    bool (*resumes)(struct strongroom_stream *stream, const struct call *feed);
+    bool (*on_message)(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed);
+    /* Whether to ask again after @rpc has ended. */
+    bool (*should_resume)(struct strongroom_stream *stream, const struct call *rpc);
 };
 
 struct strongroom_stream {
@@ -28,12 +28,12 @@ struct strongroom_stream {
     struct sr_arena arena; /* for the kind */
     uint64_t generation;   /* as of a call */
     uint32_t flags;
-    struct call *feed;
+    struct call *rpc;
     uint64_t login;      /* that of the feed */
-    unsigned idle_feeds; /* in a row that brought nothing; the kind resets it */
+    unsigned idle_rpcs; /* in a row that brought nothing; the kind resets it */
     struct sr_buf input;
-    size_t taken_bytes;     /* of input */
-    size_t owed_bytes;      /* the server has not got back this much of its window */
+    size_t consumed_bytes;     /* of input */
+    size_t unacked_bytes;      /* the server has not got back this much of its window */
     struct sr_list readers; /* one at most */
     /* What readers get after the last message, unless it is OK. */
     enum strongroom_code end;
@@ -48,13 +48,13 @@ void *stream_new(struct call *call, const struct stream_kind *kind);
 /* Park the held @call until the next message that is worth telling. */
 void stream_read(struct strongroom_stream *stream, struct call *call, call_step *then);
 /* The step of each feed. */
-void stream_on_end(struct call *feed);
+void stream_on_end(struct call *rpc);
 /* Drop the feed and all that has arrived. The stream will ask again. */
 void stream_restart(struct strongroom_stream *stream);
 /* Do the same, but end the stream. */
 void stream_end(struct strongroom_stream *stream, enum strongroom_code code, const char *message);
 /* Whether a healthy node feeds it. */
-bool stream_is_fed(const struct strongroom_stream *stream);
+bool stream_is_live(const struct strongroom_stream *stream);
 /* Cancel its reader, and free it. NULL is fine. */
 void stream_free(struct strongroom_stream *stream);
 

@@ -150,7 +150,7 @@ struct strongroom_result {
     /* Each is one line, and never NULL. The library puts no key, value or password into them. */
     const char *message;  /* what went wrong */
     const char *endpoint; /* where: the node that was asked last, if any; also when OK */
-    const char *advice;   /* what to do next */
+    const char *hint;   /* what to do next */
 
     struct strongroom_request_id request_id; /* of a write */
 

@@ -37,14 +37,14 @@ int transport_is_connected(struct transport *transport, struct sr_err *err)
     return error == 0 ? SR_OK : sr_err_set(err, SR_IO, "connect: %m");
 }
 
-/* @moved is what send or recv has returned. */
-static int socket_status(struct transport *transport, ssize_t moved, size_t *ret_size)
+/* @transferred is what send or recv has returned. */
+static int socket_status(struct transport *transport, ssize_t transferred, size_t *ret_size)
 {
-    *ret_size = moved > 0 ? (size_t)moved : 0;
-    if (moved > 0 || (moved < 0 && errno == EAGAIN)) {
-        return moved > 0 ? SR_OK : SR_AGAIN;
+    *ret_size = transferred > 0 ? (size_t)transferred : 0;
+    if (transferred > 0 || (transferred < 0 && errno == EAGAIN)) {
+        return transferred > 0 ? SR_OK : SR_AGAIN;
     }
-    transport->error = moved < 0 ? errno : transport->error;
+    transport->error = transferred < 0 ? errno : transport->error;
     return SR_IO;
 }
 
@@ -85,7 +85,7 @@ static long bio_control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH;
 }
 
-static bool begin_tls(struct transport *transport, SSL_CTX *context, const char *host)
+static bool start_tls(struct transport *transport, SSL_CTX *context, const char *host)
 {
     transport->method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "strongroom");
     transport->ssl = SSL_new(context);
@@ -142,10 +142,10 @@ static int tls_status(const struct transport *transport, int returned, struct sr
         return SR_AGAIN;
     }
     const char *reason = tls_reason("failed");
-    long verdict = SSL_get_verify_result(transport->ssl);
-    if (verdict != X509_V_OK) {
+    long verify_result = SSL_get_verify_result(transport->ssl);
+    if (verify_result != X509_V_OK) {
         return sr_err_set(err, SR_IO, "TLS: the node's certificate: %s",
-                          X509_verify_cert_error_string(verdict));
+                          X509_verify_cert_error_string(verify_result));
     }
     return error == SSL_ERROR_SSL ? sr_err_set(err, SR_IO, "TLS: %s", reason)
                                   : explain_socket(transport, SR_IO, err);
@@ -154,7 +154,7 @@ static int tls_status(const struct transport *transport, int returned, struct sr
 int transport_handshake(struct transport *transport, SSL_CTX *context, const char *host,
                         struct sr_err *err)
 {
-    if (transport->ssl == NULL && !begin_tls(transport, context, host)) {
+    if (transport->ssl == NULL && !start_tls(transport, context, host)) {
         return sr_err_set(err, SR_IO, "TLS: %s", tls_reason("out of memory"));
     }
     return tls_status(transport, SSL_connect(without_errors(transport)), err);

@@ -9,7 +9,7 @@
 
 struct strongroom_txn {
     struct sr_arena arena;
-    const char *mistake;
+    const char *error;
     bool out_of_memory;
     bool writes;
     bool is_else; /* the branch that is being built */
@@ -44,27 +44,27 @@ void strongroom_txn_free(struct strongroom_txn *txn)
     }
 }
 
-/* Note @mistake, which may be NULL. Returns whether @txn is still sound. */
-static bool goes_on(struct strongroom_txn *txn, const char *mistake)
+/* Note @error, which may be NULL. Returns whether @txn is still sound. */
+static bool check_txn(struct strongroom_txn *txn, const char *error)
 {
-    if (txn != NULL && txn->mistake == NULL) {
-        txn->mistake = mistake;
+    if (txn != NULL && txn->error == NULL) {
+        txn->error = error;
     }
-    return txn != NULL && txn->mistake == NULL && !txn->out_of_memory;
+    return txn != NULL && txn->error == NULL && !txn->out_of_memory;
 }
 
 /* Copy the keys of a new part, and return @size bytes for it. NULL: @txn has failed. */
-static void *add_part(struct strongroom_txn *txn, size_t size, struct strongroom_bytes key,
+static void *alloc_element(struct strongroom_txn *txn, size_t size, struct strongroom_bytes key,
                       const struct strongroom_options *options, struct key_range *ret)
 {
     static const struct strongroom_options none;
     options = options != NULL ? options : &none;
-    if (!goes_on(txn, key_range_mistake(key, options))) {
+    if (!check_txn(txn, key_range_validate(key, options))) {
         return NULL;
     }
-    void *part = sr_arena_alloc(&txn->arena, size);
-    txn->out_of_memory = part == NULL || !key_range_make(&txn->arena, key, options, ret);
-    return txn->out_of_memory ? NULL : part;
+    void *element = sr_arena_alloc(&txn->arena, size);
+    txn->out_of_memory = element == NULL || !key_range_make(&txn->arena, key, options, ret);
+    return txn->out_of_memory ? NULL : element;
 }
 
 void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
@@ -72,13 +72,13 @@ void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
                        int64_t number)
 {
     struct key_range range;
-    Etcdserverpb__Compare *compare = add_part(txn, sizeof(*compare), key, NULL, &range);
+    Etcdserverpb__Compare *compare = alloc_element(txn, sizeof(*compare), key, NULL, &range);
     bool is_known =
         ((unsigned)field <= STRONGROOM_MOD_REVISION_OF || field == STRONGROOM_LEASE_OF) &&
         (unsigned)relation <= STRONGROOM_NOT_EQUAL;
     if (compare != NULL &&
-        goes_on(txn, is_known ? NULL : "a condition has an unknown field or relation") &&
-        goes_on(txn, txn->condition_count < SR_TXN_OPS_MAX ? NULL : "more than 128 conditions")) {
+        check_txn(txn, is_known ? NULL : "a condition has an unknown field or relation") &&
+        check_txn(txn, txn->condition_count < SR_TXN_OPS_MAX ? NULL : "more than 128 conditions")) {
         txn->conditions[txn->condition_count++] =
             condition_make(compare, field, range.key, relation, number);
     }
@@ -88,7 +88,7 @@ void strongroom_txn_if_value(struct strongroom_txn *txn, struct strongroom_bytes
                              enum strongroom_relation relation, struct strongroom_bytes value)
 {
     strongroom_txn_if(txn, STRONGROOM_VERSION_OF, key, relation, 0);
-    if (goes_on(txn, NULL)) {
+    if (check_txn(txn, NULL)) {
         Etcdserverpb__Compare *compare = txn->conditions[txn->condition_count - 1];
         compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
         compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
@@ -101,8 +101,8 @@ static void add_op(struct strongroom_txn *txn, Etcdserverpb__RequestOp *op,
 {
     size_t *count = &txn->op_counts[txn->is_else];
     bool is_for_commit = options != NULL && (options->fence != NULL || options->repeat != NULL);
-    if (goes_on(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
-        goes_on(txn, *count < SR_TXN_OPS_MAX ? NULL : "more than 128 operations in a branch")) {
+    if (check_txn(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
+        check_txn(txn, *count < SR_TXN_OPS_MAX ? NULL : "more than 128 operations in a branch")) {
         txn->ops[txn->is_else][(*count)++] = op;
         txn->writes |= op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     }
@@ -112,7 +112,7 @@ void strongroom_txn_get(struct strongroom_txn *txn, struct strongroom_bytes key,
                         const struct strongroom_options *options)
 {
     struct key_range range;
-    struct operation *get = add_part(txn, sizeof(*get), key, options, &range);
+    struct operation *get = alloc_element(txn, sizeof(*get), key, options, &range);
     if (get != NULL) {
         add_op(txn, operation_get(get, range, options), options);
     }
@@ -122,7 +122,7 @@ void strongroom_txn_put(struct strongroom_txn *txn, struct strongroom_bytes key,
                         struct strongroom_bytes value, const struct strongroom_options *options)
 {
     struct key_range range;
-    struct operation *put = add_part(txn, sizeof(*put), key, NULL, &range);
+    struct operation *put = alloc_element(txn, sizeof(*put), key, NULL, &range);
     if (put != NULL) {
         ProtobufCBinaryData copy;
         txn->out_of_memory = !binary_copy(&txn->arena, value, &copy);
@@ -134,15 +134,15 @@ void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes k
                            const struct strongroom_options *options)
 {
     struct key_range range;
-    struct operation *delete = add_part(txn, sizeof(*delete), key, options, &range);
-    if (delete != NULL && goes_on(txn, operation_delete_mistake(options))) {
+    struct operation *delete = alloc_element(txn, sizeof(*delete), key, options, &range);
+    if (delete != NULL && check_txn(txn, operation_delete_validate(options))) {
         add_op(txn, operation_delete(delete, range, options), options);
     }
 }
 
 void strongroom_txn_else(struct strongroom_txn *txn)
 {
-    if (txn != NULL && goes_on(txn, txn->is_else ? "a second else" : NULL)) {
+    if (txn != NULL && check_txn(txn, txn->is_else ? "a second else" : NULL)) {
         txn->is_else = true;
     }
 }
@@ -169,8 +169,8 @@ static void send_txn(struct call *call, struct strongroom_txn *txn)
 {
     if (txn == NULL || txn->out_of_memory) {
         call_fail_no_memory(call);
-    } else if (txn->mistake != NULL) {
-        call_fail(call, STRONGROOM_INVALID, "transaction: %s", txn->mistake);
+    } else if (txn->error != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "transaction: %s", txn->error);
     } else if (txn->condition_count > 0 && txn->op_counts[0] + txn->op_counts[1] == 0) {
         send_conditions(call, txn);
     } else {

@@ -16,45 +16,45 @@ struct watch {
     struct strongroom_stream stream;
     struct key_range keys;
     bool wants_previous;
-    int64_t passed;   /* the last revision that is told; -1: whichever the node has */
+    int64_t last_revision;   /* the last revision that is told; -1: whichever the node has */
     bool has_retried; /* with a new token, since a node last took it */
 };
 
-static void ask_for_events(struct strongroom_stream *stream, struct call *feed)
+static void request_events(struct strongroom_stream *stream, struct call *rpc)
 {
     struct watch *watch = (struct watch *)stream;
     Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
     create.key = watch->keys.key;
     create.range_end = watch->keys.end;
-    create.start_revision = watch->passed + 1;
+    create.start_revision = watch->last_revision + 1;
     create.prev_kv = watch->wants_previous;
     create.progress_notify = true; /* or a quiet watch would fall behind the compactions */
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
-    call_send(feed, &method_watch, CALL_READ | CALL_STREAM | CALL_LONG, &request.base,
+    call_send(rpc, &method_watch, CALL_READ | CALL_STREAM | CALL_LONG, &request.base,
               stream_on_end);
 }
 
-static void pass(struct watch *watch, int64_t revision)
+static void advance_to(struct watch *watch, int64_t revision)
 {
-    if (revision > watch->passed && revision < INT64_MAX) {
-        watch->passed = revision;
+    if (revision > watch->last_revision && revision < INT64_MAX) {
+        watch->last_revision = revision;
     }
 }
 
-static bool says(const Etcdserverpb__WatchResponse *response, enum sr_api_error error)
+static bool has_cancel_reason(const Etcdserverpb__WatchResponse *response, enum sr_api_error error)
 {
     return strstr(response->cancel_reason, sr_api_error_text(error)) != NULL;
 }
 
-static void take_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *response)
+static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *response)
 {
     struct strongroom_stream *stream = &watch->stream;
     bool has_old_token =
-        says(response, SR_API_INVALID_TOKEN) || says(response, SR_API_AUTH_REVISION_OLD);
-    enum strongroom_code code = says(response, SR_API_PERMISSION_DENIED) ? STRONGROOM_DENIED
-                                : has_old_token || says(response, SR_API_USER_EMPTY)
+        has_cancel_reason(response, SR_API_INVALID_TOKEN) || has_cancel_reason(response, SR_API_AUTH_REVISION_OLD);
+    enum strongroom_code code = has_cancel_reason(response, SR_API_PERMISSION_DENIED) ? STRONGROOM_DENIED
+                                : has_old_token || has_cancel_reason(response, SR_API_USER_EMPTY)
                                     ? STRONGROOM_UNAUTHENTICATED
                                     : STRONGROOM_REJECTED;
     /* etcd 3.4 says "permission denied" of an old token, too. */
@@ -63,7 +63,7 @@ static void take_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *
         stream->end_revision = response->compact_revision;
         stream_end(stream, STRONGROOM_COMPACTED,
                    "a compaction has removed events that the watch had not got");
-    } else if (may_need_token && login_again(stream->client, stream->login)) {
+    } else if (may_need_token && login_refresh(stream->client, stream->login)) {
         watch->has_retried = true;
         stream_restart(stream);
     } else {
@@ -71,7 +71,7 @@ static void take_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *
     }
 }
 
-static bool give_events(struct watch *watch, struct call *reader,
+static bool deliver_events(struct watch *watch, struct call *reader,
                         const Etcdserverpb__WatchResponse *response)
 {
     struct strongroom_event *events =
@@ -83,17 +83,17 @@ static bool give_events(struct watch *watch, struct call *reader,
         const Mvccpb__Event *event = response->events[i];
         events[i] = (struct strongroom_event){event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE,
                                               kv_record(event->kv), kv_record(event->prev_kv)};
-        pass(watch, events[i].record.mod_revision);
+        advance_to(watch, events[i].record.mod_revision);
     }
     reader->result.events = events;
     reader->result.event_count = response->n_events;
-    reader->result.revision = watch->passed;
-    watch->stream.idle_feeds = 0;
+    reader->result.revision = watch->last_revision;
+    watch->stream.idle_rpcs = 0;
     call_finish(reader);
     return true;
 }
 
-static bool take_events(struct strongroom_stream *stream, struct call *reader,
+static bool on_watch_response(struct strongroom_stream *stream, struct call *reader,
                         struct sr_bytes packed)
 {
     struct watch *watch = (struct watch *)stream;
@@ -102,41 +102,41 @@ static bool take_events(struct strongroom_stream *stream, struct call *reader,
     }
     const Etcdserverpb__WatchResponse *response = reader->response;
     if (response->canceled || response->compact_revision != 0) {
-        take_cancel(watch, response);
+        handle_cancel(watch, response);
         return true;
     }
     if (response->n_events > 0) {
-        return give_events(watch, reader, response);
+        return deliver_events(watch, reader, response);
     }
     watch->has_retried = false;
-    if (!response->created || watch->passed < 0) {
-        pass(watch, kv_revision(reader, response->header));
+    if (!response->created || watch->last_revision < 0) {
+        advance_to(watch, kv_revision(reader, response->header));
     }
     if (reader->is_opening) {
-        reader->result.revision = watch->passed;
+        reader->result.revision = watch->last_revision;
         call_finish(reader);
     }
     return true;
 }
 
-static bool watch_resumes(struct strongroom_stream *stream, const struct call *feed)
+static bool watch_should_resume(struct strongroom_stream *stream, const struct call *rpc)
 {
     (void)stream;
-    return call_is_ok(feed) || feed->is_broken;
+    return call_is_ok(rpc) || rpc->is_broken;
 }
 
 struct strongroom_stream *watch_new(struct call *call, struct strongroom_bytes key,
                                     const struct strongroom_options *options)
 {
-    static const struct stream_kind kind = {sizeof(struct watch), ask_for_events, take_events,
-                                            watch_resumes};
+    static const struct stream_kind kind = {sizeof(struct watch), request_events, on_watch_response,
+                                            watch_should_resume};
     struct watch *watch = stream_new(call, &kind);
     if (watch == NULL || !kv_keys(call, &watch->stream.arena, key, options, &watch->keys)) {
         stream_free((struct strongroom_stream *)watch);
         return NULL;
     }
     watch->wants_previous = (options->flags & STRONGROOM_PREVIOUS) != 0;
-    watch->passed = options->revision - 1;
+    watch->last_revision = options->revision - 1;
     return &watch->stream;
 }
 

@@ -33,7 +33,7 @@
 
 struct sr_admin {
     struct sr_admin_options options;
-    struct sr_visitors *visitors;
+    struct sr_admin_listener *listener;
     struct MHD_Daemon *daemon;
     bool has_tls;
     struct sr_admin_tls tls;
@@ -70,7 +70,7 @@ static unsigned readyz_page(const struct sr_admin *admin, struct MHD_Connection 
 {
     struct sr_err err = {0};
     struct sr_health health = sr_admin_health(&admin->options, &err);
-    health.is_behind =
+    health.is_lagging =
         has_query(connection, "voter", "true") && !sr_admin_is_current_voter(&admin->options);
     unsigned status = sr_health_readyz(&health, is_verbose(connection), page);
     if (is_verbose(connection)) {
@@ -182,7 +182,7 @@ static enum MHD_Result respond_text(struct MHD_Connection *connection, unsigned 
 }
 
 /* With TLS, a client needs a certificate of the CA. */
-static bool is_let_in(const struct sr_admin *admin, struct MHD_Connection *connection)
+static bool is_authenticated(const struct sr_admin *admin, struct MHD_Connection *connection)
 {
     if (!admin->has_tls) {
         return true;
@@ -205,11 +205,11 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
         return MHD_YES;
     }
     *body_size = 0;
-    sr_visitors_answer(connection);
+    sr_admin_listener_reset_deadline(connection);
     const struct sr_admin *admin = arg;
-    bool is_stranger = !is_let_in(admin, connection);
+    bool is_unauthenticated = !is_authenticated(admin, connection);
     bool is_probe = strcmp(path, "/livez") == 0 || strcmp(path, "/readyz") == 0;
-    if (is_stranger && !(is_probe && admin->options.open_probes)) {
+    if (is_unauthenticated && !(is_probe && admin->options.unauthenticated_probes)) {
         return respond_text(connection, MHD_HTTP_FORBIDDEN,
                            "a client certificate of the CA in admin.tls.ca is required\n");
     }
@@ -232,7 +232,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     } else {
         admin->options.explain_bootstrap(admin->options.arg, &page);
     }
-    if (is_stranger) {
+    if (is_unauthenticated) {
         sr_buf_clear(&page);
     }
     enum MHD_Result result = respond_page(connection, status, type, admin->policy, &page);
@@ -246,14 +246,14 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **s
                           enum MHD_ConnectionNotificationCode what)
 {
     const struct sr_admin *admin = arg;
-    sr_visitors_notify(admin->visitors, state, what);
+    sr_admin_listener_notify(admin->listener, state, what);
     if (what != MHD_CONNECTION_NOTIFY_STARTED || !admin->has_tls) {
         return;
     }
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
     if (info != NULL) {
-        sr_admin_tls_request_certificate(info->tls_session, admin->options.open_probes);
+        sr_admin_tls_request_certificate(info->tls_session, admin->options.unauthenticated_probes);
     }
 }
 
@@ -295,7 +295,7 @@ static int start_daemon(struct sr_admin *admin, struct sr_err *err)
                                            {MHD_OPTION_END, 0, NULL}};
     admin->daemon = MHD_start_daemon(
         flags, 0, NULL, NULL, on_request, admin, MHD_OPTION_EXTERNAL_LOGGER, on_log, NULL,
-        MHD_OPTION_CONNECTION_LIMIT, (unsigned)SR_VISITORS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
+        MHD_OPTION_CONNECTION_LIMIT, (unsigned)SR_ADMIN_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
         (unsigned)CONNECTION_TIMEOUT_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         (size_t)CONNECTION_BYTES_MAX, MHD_OPTION_NOTIFY_CONNECTION, on_connection, admin,
         MHD_OPTION_ARRAY, tls ? tls_options : &tls_options[4], MHD_OPTION_END);
@@ -303,14 +303,14 @@ static int start_daemon(struct sr_admin *admin, struct sr_err *err)
         return sr_err_set(err, SR_NETWORK, "listen on %s: the HTTP server does not start",
                           admin->options.listen);
     }
-    sr_visitors_serve(admin->visitors, admin->daemon, on_tick, admin);
+    sr_admin_listener_serve(admin->listener, admin->daemon, on_tick, admin);
     return SR_OK;
 }
 
 /* Clients that connect now wait in the listener's queue for the next daemon. */
 static void stop_daemon(struct sr_admin *admin)
 {
-    sr_visitors_stop(admin->visitors);
+    sr_admin_listener_stop(admin->listener);
     if (admin->daemon != NULL) {
         MHD_stop_daemon(admin->daemon);
         admin->daemon = NULL;
@@ -327,7 +327,7 @@ static int open_server(struct sr_admin *admin, const char *address, const struct
     admin->has_tls = tls != NULL;
     int status = tls == NULL ? SR_OK : sr_admin_tls_read(tls, &admin->tls, err);
     if (status == SR_OK) {
-        status = sr_visitors_listen(address, connections, &admin->visitors, err);
+        status = sr_admin_listener_open(address, connections, &admin->listener, err);
     }
     return status == SR_OK ? start_daemon(admin, err) : status;
 }
@@ -369,7 +369,7 @@ int sr_admin_renew_tls(struct sr_admin *admin, struct sr_tls_bundle *bundle, str
 
 unsigned sr_admin_port(const struct sr_admin *admin)
 {
-    return sr_visitors_port(admin->visitors);
+    return sr_admin_listener_port(admin->listener);
 }
 
 void sr_admin_stop(struct sr_admin *admin)
@@ -379,7 +379,7 @@ void sr_admin_stop(struct sr_admin *admin)
     }
     sr_admin_stop(admin->loopback);
     stop_daemon(admin);
-    sr_visitors_free(admin->visitors);
+    sr_admin_listener_free(admin->listener);
     sr_admin_tls_close(&admin->tls);
     sr_free(admin);
 }

@@ -31,7 +31,7 @@ struct sr_admin_options {
     const char *listen;
     const struct sr_tls_files *tls; /* NULL: plain HTTP */
     const char *loopback_listen;    /* also serve plain HTTP at this address; may be NULL */
-    bool open_probes; /* /livez and /readyz tell their status code without a certificate */
+    bool unauthenticated_probes; /* /livez and /readyz tell their status code without a certificate */
     const char *node_name;
     const char *zone;
     const char *cluster_name;

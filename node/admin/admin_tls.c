@@ -85,14 +85,14 @@ static bool is_verified(const struct sr_admin_tls *tls, gnutls_session_t session
 {
     struct sr_bytes chain[CHAIN_MAX];
     unsigned count = 0;
-    const gnutls_datum_t *shown = gnutls_certificate_get_peers(session, &count);
-    if (shown == NULL || count > CHAIN_MAX) {
+    const gnutls_datum_t *presented = gnutls_certificate_get_peers(session, &count);
+    if (presented == NULL || count > CHAIN_MAX) {
         return false;
     }
     for (unsigned i = 0; i < count; i++) {
-        chain[i] = (struct sr_bytes){shown[i].data, shown[i].size};
+        chain[i] = (struct sr_bytes){presented[i].data, presented[i].size};
     }
-    return sr_tls_bundle_admits(tls->bundle, chain, count);
+    return sr_tls_bundle_accepts(tls->bundle, chain, count);
 }
 
 /* The handshake has proven that the client has the key of its first certificate. */

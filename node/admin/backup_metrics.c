@@ -123,7 +123,7 @@ static bool takeovers(const struct sr_backup_page *backup, const struct sr_backu
                       enum sr_archive_kind kind, double *ret)
 {
     (void)backup;
-    *ret = (double)sr_counter_read(&job_of(target, kind)->took_over);
+    *ret = (double)sr_counter_read(&job_of(target, kind)->takeovers);
     return true;
 }
 
@@ -131,7 +131,7 @@ static bool missing_detected(const struct sr_backup_page *backup, const struct s
                    enum sr_archive_kind kind, double *ret)
 {
     (void)backup;
-    *ret = (double)sr_counter_read(&job_of(target, kind)->missed);
+    *ret = (double)sr_counter_read(&job_of(target, kind)->missing_detected);
     return true;
 }
 

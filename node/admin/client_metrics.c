@@ -19,7 +19,7 @@ static const struct sr_family rpc_families[] = {
     RPC(GAUGE, served_bytes, "client_served_bytes", "Request bodies that are being served."),
     RPC(GAUGE, read_bytes, "client_read_bytes", "Request bodies of reads that are being served."),
     RPC(GAUGE, response_bytes, "client_answer_bytes", "Answers gathered, or not taken yet."),
-    RPC(COUNTER, too_slow, "client_too_slow_total",
+    RPC(COUNTER, slow_aborts, "client_too_slow_total",
         "Requests and answers that were ended because they came or went too slowly."),
     RPC(COUNTER, accepted, "client_connections_accepted_total", "Connections accepted."),
     RPC(COUNTER, rejected, "client_connections_refused_total",

@@ -51,7 +51,7 @@ static const struct sr_family watch_families[] = {
               "Open calls of Watch; each may have many watchers."),
     SR_FAMILY(GAUGE, struct sr_watch_metrics, watchers, "etcd_debugging_mvcc_watcher_total",
               "Watchers of all calls."),
-    SR_FAMILY(GAUGE, struct sr_watch_metrics, behind, "etcd_debugging_mvcc_slow_watcher_total",
+    SR_FAMILY(GAUGE, struct sr_watch_metrics, slow, "etcd_debugging_mvcc_slow_watcher_total",
               "Watchers that are behind."),
 };
 

@@ -65,7 +65,7 @@ static const char *disk_failure(const struct sr_health *health)
     if (health->log_full) {
         return "the log waits for space, or for descriptors";
     }
-    return health->disk_waits_ms >= SR_DISK_STALL_TIMEOUT_MS ? "the disk does not answer" : NULL;
+    return health->disk_stall_ms >= SR_DISK_STALL_TIMEOUT_MS ? "the disk does not answer" : NULL;
 }
 
 static void list_ready_checks(const struct sr_health *health, struct check ret[READY_CHECKS])
@@ -86,7 +86,7 @@ unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct s
     struct check checks[READY_CHECKS + 1];
     size_t count = READY_CHECKS;
     list_ready_checks(health, checks);
-    if (health->is_behind) {
+    if (health->is_lagging) {
         checks[count++] = (struct check){"voter", "it does not vote, or has not caught up"};
     }
     return put_checks(checks, count, verbose, page);

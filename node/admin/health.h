@@ -16,10 +16,10 @@ struct sr_health {
     const char *store_text; /* that error's own text; "" without one */
     bool has_leader;
     bool is_learner;
-    bool is_behind; /* it is no voter that has caught up; set only if the probe asks */
+    bool is_lagging; /* it is no voter that has caught up; set only if the probe asks */
     bool has_space;
     bool log_full;
-    uint64_t disk_waits_ms; /* how long the disk has not answered a write; 0: none waits */
+    uint64_t disk_stall_ms; /* how long the disk has not answered a write; 0: none waits */
     bool quarantined;       /* its state differs from that of the other members */
     bool alarm_corrupt;     /* of any member: nothing can be written */
     bool alarm_no_space;

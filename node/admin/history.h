@@ -23,7 +23,7 @@ struct sr_admin_sample {
 /* Begin with {0}. */
 struct sr_admin_history {
     struct sr_admin_sample ring[SR_ADMIN_SAMPLES];
-    uint64_t taken;
+    uint64_t sample_count;
 };
 
 /* Take a sample of @node, if one is due at the monotonic time @now_ms. */

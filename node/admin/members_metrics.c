@@ -37,7 +37,7 @@ static const struct sr_family receiver_families[] = {
              "Attempts to fetch an image that failed."),
 };
 
-enum column { UP, CAUGHT_UP, SET_BACK, LAG, SNAPSHOT_BYTES, SNAPSHOT_TOTAL };
+enum column { UP, CAUGHT_UP, ROLLED_BACK, LAG, SNAPSHOT_BYTES, SNAPSHOT_TOTAL };
 
 static long long value_of(const struct sr_admin_members *view,
                           const struct sr_member_progress *progress, enum column column)
@@ -47,7 +47,7 @@ static long long value_of(const struct sr_admin_members *view,
         return progress->up;
     case CAUGHT_UP:
         return progress->caught_up;
-    case SET_BACK:
+    case ROLLED_BACK:
         return progress->rolled_back;
     case LAG:
         return sr_member_lag(view->progress, view->progress_count, progress);
@@ -61,10 +61,10 @@ static long long value_of(const struct sr_admin_members *view,
 static void put_column(const struct sr_admin_members *view, const char *name, const char *help,
                        enum column column, struct sr_buf *page)
 {
-    const Strongroom__Membership *record = view->record;
+    const Strongroom__Membership *membership = view->membership;
     sr_exposition_header(page, name, help, SR_FAMILY_GAUGE);
-    for (size_t i = 0; record != NULL && i < record->n_members; i++) {
-        const Strongroom__MemberInfo *member = record->members[i];
+    for (size_t i = 0; membership != NULL && i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
         const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
         if (progress == NULL || value_of(view, progress, column) < 0) {
             continue;
@@ -83,14 +83,14 @@ static void put_column(const struct sr_admin_members *view, const char *name, co
 
 static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
 {
-    const Strongroom__Membership *record = view->record;
+    const Strongroom__Membership *membership = view->membership;
     sr_exposition_header(page, "alarm", "1 for each alarm that is raised.", SR_FAMILY_GAUGE);
-    for (size_t i = 0; record != NULL && i < record->n_alarms; i++) {
+    for (size_t i = 0; membership != NULL && i < membership->n_alarms; i++) {
         struct sr_buf labels = {0};
         char id[17];
-        (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)record->alarms[i]->member_id);
+        (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)membership->alarms[i]->member_id);
         sr_labels_add(&labels, "id", id);
-        sr_labels_add(&labels, "alarm", sr_alarm_name((int)record->alarms[i]->alarm));
+        sr_labels_add(&labels, "alarm", sr_alarm_name((int)membership->alarms[i]->alarm));
         sr_exposition_integer(page, "alarm", (const char *)labels.data, 1);
         sr_buf_close(&labels);
     }
@@ -112,7 +112,7 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
     put_column(&view, "member_up", "Whether the leader can talk to this member.", UP, page);
     put_column(&view, "member_caught_up", "Whether this member has caught up.", CAUGHT_UP, page);
     put_column(&view, "member_set_back",
-               "Whether this member has less than it once had: it has no vote yet.", SET_BACK,
+               "Whether this member has less than it once had: it has no vote yet.", ROLLED_BACK,
                page);
     put_column(&view, "member_lag_entries", "Entries of the leader's log that this member lacks.",
                LAG, page);

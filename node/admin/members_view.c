@@ -16,25 +16,25 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
 {
     *ret = (struct sr_admin_members){0};
     sr_consensus_info(node->consensus, &ret->info);
-    if (sr_store_membership(node->store, &ret->record, NULL) != SR_OK) {
-        ret->record = NULL;
+    if (sr_store_membership(node->store, &ret->membership, NULL) != SR_OK) {
+        ret->membership = NULL;
     }
     ret->progress_count =
         sr_consensus_progress(node->consensus, ret->progress, &ret->progress_age_ms);
-    ret->has_zones = ret->record != NULL && ret->record->epoch > 0 && ret->progress_count > 0 &&
-                     ret->record->n_members <= SR_MEMBERS_MAX &&
+    ret->has_zones = ret->membership != NULL && ret->membership->epoch > 0 && ret->progress_count > 0 &&
+                     ret->membership->n_members <= SR_MEMBERS_MAX &&
                      ret->progress_age_ms <= SR_PROGRESS_AGE_MS_MAX;
     if (ret->has_zones) {
         struct sr_zone_member zones[SR_MEMBERS_MAX];
-        sr_member_health(ret->record, ret->progress, ret->progress_count, zones);
-        ret->zones_survivable = sr_zones_survivable(zones, ret->record->n_members);
+        sr_member_health(ret->membership, ret->progress, ret->progress_count, zones);
+        ret->zones_survivable = sr_zones_survivable(zones, ret->membership->n_members);
     }
 }
 
 void sr_admin_members_free(struct sr_admin_members *view)
 {
-    if (view->record != NULL) {
-        strongroom__membership__free_unpacked(view->record, NULL);
+    if (view->membership != NULL) {
+        strongroom__membership__free_unpacked(view->membership, NULL);
     }
 }
 
@@ -67,7 +67,7 @@ bool sr_admin_is_current_voter(const struct sr_admin_options *node)
     const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
     bool is_current = own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
                       own->role == SR_ROLE_VOTER && own->caught_up && !own->rolled_back &&
-                      (view.record == NULL || view.record->restarting != node->member_id);
+                      (view.membership == NULL || view.membership->restarting != node->member_id);
     sr_admin_members_free(&view);
     return is_current;
 }
@@ -85,7 +85,7 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
                               .is_learner = info.role == SR_ROLE_LEARNER,
                               .has_space = sr_store_has_space(node->store),
                               .log_full = info.log_full,
-                              .disk_waits_ms = info.disk_waits_ms,
+                              .disk_stall_ms = info.disk_stall_ms,
                               .quarantined = overview.quarantined,
                               .alarm_corrupt = overview.alarms_corrupt > 0,
                               .alarm_no_space = overview.alarms_no_space > 0,

@@ -116,9 +116,9 @@ static const struct sr_family consensus_families[] = {
               "Rounds that did not show that we still lead."),
     CONSENSUS(COUNTER, followers_beyond_log, "followers_beyond_log_total",
               "Followers found to need more log than there is: they need an image."),
-    CONSENSUS(COUNTER, retention_given_up, "image_holds_given_up_total",
+    CONSENSUS(COUNTER, log_holds_aborted, "image_holds_given_up_total",
               "How often too much log was kept for such a follower: it starts over."),
-    CONSENSUS(COUNTER, contradictions, "log_contradictions_total",
+    CONSENSUS(COUNTER, log_conflicts, "log_contradictions_total",
               "Committed entries that another member had otherwise: see the log of this node."),
     CONSENSUS(COUNTER, membership_changes, "membership_changes_total",
               "Changes of the Raft configuration that this node made as leader."),
@@ -152,7 +152,7 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
         {"commit_index", "Last index known to be committed.", info.commit_index},
         {"applied_index", "Last index applied to the state.", info.applied_index},
         {"log_disk_waits_seconds", "For how long the disk has owed an answer to a write.",
-         info.disk_waits_ms / 1000},
+         info.disk_stall_ms / 1000},
     };
     for (size_t i = 0; i < COUNT(gauges); i++) {
         sr_exposition_single(page, gauges[i].name, gauges[i].help, SR_FAMILY_GAUGE,
@@ -201,9 +201,9 @@ static const struct sr_family store_families[] = {
           "Targets where keys cannot be destroyed."),
     STORE(COUNTER, subject_decrypt_failures, "subject_values_unopened_total",
           "Reads of a value that no key opens, though its subject was not erased."),
-    STORE(COUNTER, found_ahead, "found_ahead_total",
+    STORE(COUNTER, prefetch_lookups, "found_ahead_total",
           "Searches in the database that were done while their entry went to the disks."),
-    STORE(COUNTER, passed_over, "passed_over_total",
+    STORE(COUNTER, apply_skipped, "passed_over_total",
           "What the log held and was no command: it had no effect."),
     STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Applying one log entry."),
     STORE(HISTOGRAM, flush_duration, "db_flush_duration_seconds",
@@ -229,7 +229,7 @@ static const struct sr_family store_families[] = {
     STORE(GAUGE, unindexed_entries, "db_unindexed_entries",
           "Versions in the database that its index does not have yet."),
     STORE(GAUGE, audit_enabled, "audit_enabled", "Whether the cluster keeps an audit log."),
-    STORE(GAUGE, audit_lacking, "audit_policy_lacking",
+    STORE(GAUGE, audit_policy_incomplete, "audit_policy_lacking",
           "Whether the audit records less than this node's configuration asks for."),
     STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last entry of the audit log."),
     STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
@@ -263,11 +263,11 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
 static const struct sr_family watch_families[] = {
     WATCH(GAUGE, streams, "watch_streams", "Open calls of Watch; each may have many watchers."),
     WATCH(GAUGE, watchers, "watchers", "Watchers of all calls."),
-    WATCH(GAUGE, behind, "watchers_behind",
+    WATCH(GAUGE, slow, "watchers_behind",
           "Watchers that read older events, or wait for their client to take messages."),
     WATCH(COUNTER, events, "watch_events_total", "Events sent to watchers."),
     WATCH(COUNTER, messages, "watch_messages_total", "Messages with these events."),
-    WATCH(COUNTER, given_up, "watchers_given_up_total",
+    WATCH(COUNTER, canceled, "watchers_given_up_total",
           "Watchers cancelled by the node, mostly as a compaction removed what they wanted."),
 };
 
@@ -305,9 +305,9 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
                          SR_FAMILY_COUNTER, (long long)overview.controller.checks);
     sr_exposition_single(page, "replica_differences_total",
                          "Members found to differ, by checks that this node led.",
-                         SR_FAMILY_COUNTER, (long long)overview.controller.odd);
+                         SR_FAMILY_COUNTER, (long long)overview.controller.diverged);
     sr_exposition_single(page, "replica_unclear_total", "Checks with a difference and no majority.",
-                         SR_FAMILY_COUNTER, (long long)overview.controller.unclear);
+                         SR_FAMILY_COUNTER, (long long)overview.controller.inconclusive);
     sr_exposition_single(page, "leader_hand_overs_total",
                          "Leadership handed to a preferred zone by this node.", SR_FAMILY_COUNTER,
                          (long long)overview.controller.transfers);

@@ -14,7 +14,7 @@ struct sr_tls_files sr_tls_files_of(const struct sr_config_tls *tls)
                                  .client_certificate_optional = tls->client_certificate_optional};
 }
 
-struct sr_tls_files sr_renewal_files(const struct sr_config *config, enum sr_port port)
+struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_port port)
 {
     const struct sr_config_tls *ports[SR_PORT_COUNT] = {&config->client.tls, &config->peer.tls,
                                                         config->admin.tls};
@@ -28,22 +28,22 @@ struct sr_tls_files sr_renewal_files(const struct sr_config *config, enum sr_por
     return files;
 }
 
-int sr_renewal_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
+int sr_port_tls_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
                     struct sr_err *err)
 {
     enum sr_port end = config->admin.tls != NULL ? SR_PORT_COUNT : SR_PORT_ADMIN;
     ret[SR_PORT_CLIENT] = ret[SR_PORT_PEER] = ret[SR_PORT_ADMIN] = NULL;
     for (enum sr_port i = 0; i < end; i++) {
-        struct sr_tls_files files = sr_renewal_files(config, i);
+        struct sr_tls_files files = sr_port_tls_files(config, i);
         if (sr_tls_bundle_load(&files, &ret[i], err) != SR_OK) {
-            sr_renewal_unload(ret);
+            sr_port_tls_unload(ret);
             return sr_err_prefix(err, "%s port", sr_port_name(i));
         }
     }
     return SR_OK;
 }
 
-void sr_renewal_unload(struct sr_tls_bundle *bundles[SR_PORT_COUNT])
+void sr_port_tls_unload(struct sr_tls_bundle *bundles[SR_PORT_COUNT])
 {
     for (size_t i = 0; i < SR_PORT_COUNT; i++) {
         sr_tls_bundle_free(bundles[i]);

@@ -56,11 +56,11 @@ static void put_version(struct sr_json *json, const struct sr_admin_options *nod
 static void put_members(struct sr_json *json, const struct sr_admin_options *node,
                         const struct sr_admin_members *view)
 {
-    const Strongroom__Membership *record = view->record;
+    const Strongroom__Membership *membership = view->membership;
     sr_json_line(json, " ");
     sr_json_begin(json, "members", '[');
-    for (size_t i = 0; record != NULL && i < record->n_members; i++) {
-        const Strongroom__MemberInfo *member = record->members[i];
+    for (size_t i = 0; membership != NULL && i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
         sr_json_line(json, "  ");
         sr_json_begin(json, NULL, '{');
         sr_json_id(json, "id", member->id);
@@ -79,11 +79,11 @@ static void put_members(struct sr_json *json, const struct sr_admin_options *nod
 
 static void put_alarms(struct sr_json *json, const struct sr_admin_members *view)
 {
-    const Strongroom__Membership *record = view->record;
+    const Strongroom__Membership *membership = view->membership;
     sr_json_line(json, " ");
     sr_json_begin(json, "alarms", '[');
-    for (size_t i = 0; record != NULL && i < record->n_alarms; i++) {
-        const Strongroom__AlarmInfo *alarm = record->alarms[i];
+    for (size_t i = 0; membership != NULL && i < membership->n_alarms; i++) {
+        const Strongroom__AlarmInfo *alarm = membership->alarms[i];
         sr_json_begin(json, NULL, '{');
         sr_json_id(json, "member", alarm->member_id);
         sr_json_text(json, "alarm", sr_alarm_name((int)alarm->alarm));
@@ -174,9 +174,9 @@ static void put_node(struct sr_json *json, const struct sr_admin_options *node,
 
 static void put_cluster(struct sr_json *json, const struct sr_admin_members *view)
 {
-    const Strongroom__Membership *record = view->record;
+    const Strongroom__Membership *membership = view->membership;
     sr_json_line(json, " ");
-    sr_json_number(json, "epoch", record == NULL ? 0 : record->epoch);
+    sr_json_number(json, "epoch", membership == NULL ? 0 : membership->epoch);
     if (view->progress_age_ms == UINT64_MAX) {
         sr_json_null(json, "progress_age_ms");
     } else {

@@ -23,29 +23,29 @@
 #include "node/net/listener.h"
 
 /* So few that a probe which sends its request at once is answered before it loses its place. */
-#define ACCEPTS_PER_TURN 8
+#define ACCEPT_BATCH 8
 /* The deadline for a request, together with the answer to the one before. */
 #define REQUEST_MS 10000
 /* How often deadlines are checked. After accept has failed, it is tried again at the next tick. */
 #define TICK_MS 250
 
-struct visitor {
-    struct sr_guest guest; /* has a place until the connection ends */
+struct client {
+    struct sr_handshake handshake; /* has a place until the connection ends */
     uint64_t deadline_ms;
 };
 
-struct sr_visitors {
+struct sr_admin_listener {
     struct MHD_Daemon *daemon;
     void (*tick)(void *arg, uint64_t now_ms);
     void *arg;
-    int listener;
+    int listen_fd;
     int wake; /* written to at the stop */
     pthread_t thread;
     atomic_bool is_stopped;
     bool is_serving;
-    bool is_resting; /* accept has failed: do not try before the next tick */
-    struct sr_guests guests;
-    struct visitor *arriving; /* during MHD_add_connection */
+    bool accept_paused; /* accept has failed: do not try before the next tick */
+    struct sr_handshakes handshakes;
+    struct client *arriving; /* during MHD_add_connection */
 };
 
 static uint64_t now_ms(void)
@@ -54,83 +54,83 @@ static uint64_t now_ms(void)
 }
 
 /* Take the visitor's place, and end its connection. libmicrohttpd closes the socket. */
-static void show_out(struct sr_visitors *visitors, struct visitor *visitor)
+static void close_client(struct sr_admin_listener *listener, struct client *client)
 {
-    sr_guests_leave(&visitors->guests, &visitor->guest);
-    (void)shutdown(visitor->guest.fd, SHUT_RDWR);
+    sr_handshakes_remove(&listener->handshakes, &client->handshake);
+    (void)shutdown(client->handshake.fd, SHUT_RDWR);
 }
 
-void sr_visitors_notify(struct sr_visitors *visitors, void **state,
+void sr_admin_listener_notify(struct sr_admin_listener *listener, void **state,
                         enum MHD_ConnectionNotificationCode what)
 {
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
-        *state = visitors->arriving;
-        visitors->arriving = NULL;
+        *state = listener->arriving;
+        listener->arriving = NULL;
     } else if (*state != NULL) {
-        struct visitor *visitor = *state;
-        sr_guests_leave(&visitors->guests, &visitor->guest);
-        sr_free(visitor);
+        struct client *client = *state;
+        sr_handshakes_remove(&listener->handshakes, &client->handshake);
+        sr_free(client);
         *state = NULL;
     }
 }
 
-void sr_visitors_answer(struct MHD_Connection *connection)
+void sr_admin_listener_reset_deadline(struct MHD_Connection *connection)
 {
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-    struct visitor *visitor = info == NULL ? NULL : info->socket_context;
-    if (visitor != NULL) {
-        visitor->deadline_ms = now_ms() + REQUEST_MS;
+    struct client *client = info == NULL ? NULL : info->socket_context;
+    if (client != NULL) {
+        client->deadline_ms = now_ms() + REQUEST_MS;
     }
 }
 
-static void let_in(struct sr_visitors *visitors, int fd, const struct sockaddr_storage *address)
+static void add_client(struct sr_admin_listener *listener, int fd, const struct sockaddr_storage *address)
 {
-    struct visitor *visitor = sr_zalloc(sizeof(*visitor));
-    visitor->guest.fd = fd;
-    visitor->guest.host = sr_host_slot((const struct sockaddr *)address);
-    visitor->deadline_ms = now_ms() + REQUEST_MS;
-    struct sr_guest *leaving = sr_guests_enter(&visitors->guests, &visitor->guest);
-    if (leaving != NULL) {
-        show_out(visitors, sr_container(leaving, struct visitor, guest));
+    struct client *client = sr_zalloc(sizeof(*client));
+    client->handshake.fd = fd;
+    client->handshake.host = sr_host_slot((const struct sockaddr *)address);
+    client->deadline_ms = now_ms() + REQUEST_MS;
+    struct sr_handshake *evicted = sr_handshakes_add(&listener->handshakes, &client->handshake);
+    if (evicted != NULL) {
+        close_client(listener, sr_container(evicted, struct client, handshake));
     }
-    visitors->arriving = visitor;
-    /* This closes the socket if it fails. Only if it called sr_visitors_notify before, that has
+    listener->arriving = client;
+    /* This closes the socket if it fails. Only if it called sr_admin_listener_notify before, that has
      * taken the visitor. */
-    (void)MHD_add_connection(visitors->daemon, fd, (const struct sockaddr *)address,
+    (void)MHD_add_connection(listener->daemon, fd, (const struct sockaddr *)address,
                              sr_address_size(address));
-    if (visitors->arriving != NULL) {
-        visitors->arriving = NULL;
-        sr_guests_leave(&visitors->guests, &visitor->guest);
-        sr_free(visitor);
+    if (listener->arriving != NULL) {
+        listener->arriving = NULL;
+        sr_handshakes_remove(&listener->handshakes, &client->handshake);
+        sr_free(client);
     }
 }
 
-static void accept_some(struct sr_visitors *visitors)
+static void accept_batch(struct sr_admin_listener *listener)
 {
-    for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+    for (int i = 0; i < ACCEPT_BATCH; i++) {
         struct sockaddr_storage address = {0};
         socklen_t size = sizeof(address);
-        int fd = accept4(visitors->listener, (struct sockaddr *)&address, &size,
+        int fd = accept4(listener->listen_fd, (struct sockaddr *)&address, &size,
                          SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd >= 0) {
-            let_in(visitors, fd, &address);
+            add_client(listener, fd, &address);
         } else if (errno != EINTR && errno != ECONNABORTED) {
-            visitors->is_resting = errno != EAGAIN;
+            listener->accept_paused = errno != EAGAIN;
             return;
         }
     }
 }
 
-static void show_out_late_ones(struct sr_visitors *visitors)
+static void close_expired(struct sr_admin_listener *listener)
 {
     uint64_t now = now_ms();
-    struct sr_guest *next = NULL;
-    for (struct sr_guest *at = visitors->guests.oldest; at != NULL; at = next) {
-        struct visitor *visitor = sr_container(at, struct visitor, guest);
+    struct sr_handshake *next = NULL;
+    for (struct sr_handshake *at = listener->handshakes.oldest; at != NULL; at = next) {
+        struct client *client = sr_container(at, struct client, handshake);
         next = at->next;
-        if (visitor->deadline_ms <= now) {
-            show_out(visitors, visitor);
+        if (client->deadline_ms <= now) {
+            close_client(listener, client);
         }
     }
 }
@@ -142,36 +142,36 @@ static int timeout_of(struct MHD_Daemon *daemon)
                                                                                  : TICK_MS;
 }
 
-static void *serve_visitors(void *arg)
+static void *listener_main(void *arg)
 {
-    struct sr_visitors *visitors = arg;
+    struct sr_admin_listener *listener = arg;
     const union MHD_DaemonInfo *info =
-        MHD_get_daemon_info(visitors->daemon, MHD_DAEMON_INFO_EPOLL_FD);
+        MHD_get_daemon_info(listener->daemon, MHD_DAEMON_INFO_EPOLL_FD);
     sr_check(info != NULL);
-    struct pollfd watched[] = {{.fd = visitors->wake, .events = POLLIN},
+    struct pollfd watched[] = {{.fd = listener->wake, .events = POLLIN},
                                {.fd = info->epoll_fd, .events = POLLIN},
-                               {.fd = visitors->listener, .events = POLLIN}};
+                               {.fd = listener->listen_fd, .events = POLLIN}};
     uint64_t ticked_ms = now_ms();
-    while (!atomic_load(&visitors->is_stopped)) {
+    while (!atomic_load(&listener->is_stopped)) {
         watched[2].revents = 0;
-        (void)poll(watched, visitors->is_resting ? 2 : 3, timeout_of(visitors->daemon));
+        (void)poll(watched, listener->accept_paused ? 2 : 3, timeout_of(listener->daemon));
         if (watched[2].revents != 0) {
-            accept_some(visitors);
+            accept_batch(listener);
         }
         if (now_ms() - ticked_ms >= TICK_MS) {
             ticked_ms = now_ms();
-            visitors->is_resting = false;
-            show_out_late_ones(visitors);
-            visitors->tick(visitors->arg, ticked_ms);
+            listener->accept_paused = false;
+            close_expired(listener);
+            listener->tick(listener->arg, ticked_ms);
         }
-        (void)MHD_run(visitors->daemon);
+        (void)MHD_run(listener->daemon);
     }
     return NULL;
 }
 
 /* ---- Up and down ---- */
 
-int sr_visitors_listen(const char *address, size_t connections, struct sr_visitors **ret,
+int sr_admin_listener_open(const char *address, size_t connections, struct sr_admin_listener **ret,
                        struct sr_err *err)
 {
     int fd = -1;
@@ -179,58 +179,58 @@ int sr_visitors_listen(const char *address, size_t connections, struct sr_visito
     if (status != SR_OK) {
         return status;
     }
-    struct sr_visitors *visitors = sr_zalloc(sizeof(*visitors));
-    visitors->listener = fd;
-    visitors->guests.slots = connections;
-    visitors->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (visitors->wake < 0) {
+    struct sr_admin_listener *listener = sr_zalloc(sizeof(*listener));
+    listener->listen_fd = fd;
+    listener->handshakes.slots = connections;
+    listener->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (listener->wake < 0) {
         status = sr_err_errno(err, SR_NETWORK, errno, "create an event descriptor");
-        sr_visitors_free(visitors);
+        sr_admin_listener_free(listener);
         return status;
     }
-    *ret = visitors;
+    *ret = listener;
     return SR_OK;
 }
 
-unsigned sr_visitors_port(const struct sr_visitors *visitors)
+unsigned sr_admin_listener_port(const struct sr_admin_listener *listener)
 {
-    return sr_listen_port(visitors->listener);
+    return sr_listen_port(listener->listen_fd);
 }
 
-void sr_visitors_serve(struct sr_visitors *visitors, struct MHD_Daemon *daemon,
+void sr_admin_listener_serve(struct sr_admin_listener *listener, struct MHD_Daemon *daemon,
                        void (*tick)(void *arg, uint64_t now_ms), void *arg)
 {
-    sr_check(!visitors->is_serving && daemon != NULL);
-    visitors->daemon = daemon;
-    visitors->tick = tick;
-    visitors->arg = arg;
-    visitors->is_serving = true;
-    atomic_store(&visitors->is_stopped, false);
-    sr_check(sr_thread_start(&visitors->thread, serve_visitors, visitors) == 0);
-    pthread_setname_np(visitors->thread, "sr-admin");
+    sr_check(!listener->is_serving && daemon != NULL);
+    listener->daemon = daemon;
+    listener->tick = tick;
+    listener->arg = arg;
+    listener->is_serving = true;
+    atomic_store(&listener->is_stopped, false);
+    sr_check(sr_thread_start(&listener->thread, listener_main, listener) == 0);
+    pthread_setname_np(listener->thread, "sr-admin");
 }
 
-void sr_visitors_stop(struct sr_visitors *visitors)
+void sr_admin_listener_stop(struct sr_admin_listener *listener)
 {
-    if (visitors == NULL || !visitors->is_serving) {
+    if (listener == NULL || !listener->is_serving) {
         return;
     }
-    atomic_store(&visitors->is_stopped, true);
-    sr_check(eventfd_write(visitors->wake, 1) == 0);
-    sr_check(pthread_join(visitors->thread, NULL) == 0);
-    sr_check(eventfd_read(visitors->wake, &(eventfd_t){0}) == 0);
-    visitors->is_serving = false;
+    atomic_store(&listener->is_stopped, true);
+    sr_check(eventfd_write(listener->wake, 1) == 0);
+    sr_check(pthread_join(listener->thread, NULL) == 0);
+    sr_check(eventfd_read(listener->wake, &(eventfd_t){0}) == 0);
+    listener->is_serving = false;
 }
 
-void sr_visitors_free(struct sr_visitors *visitors)
+void sr_admin_listener_free(struct sr_admin_listener *listener)
 {
-    if (visitors == NULL) {
+    if (listener == NULL) {
         return;
     }
-    sr_check(!visitors->is_serving);
-    close(visitors->listener);
-    if (visitors->wake >= 0) {
-        close(visitors->wake);
+    sr_check(!listener->is_serving);
+    close(listener->listen_fd);
+    if (listener->wake >= 0) {
+        close(listener->wake);
     }
-    sr_free(visitors);
+    sr_free(listener);
 }

@@ -26,15 +26,15 @@
 
 _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256");
 
-const Strongroom__LoginPolicy *service_login_rules(const struct sr_service *service)
+const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api)
 {
-    const Strongroom__AuthState *record = sr_access_auth_state(service->access);
-    return record->policy != NULL ? record->policy : &service->context->login_rules;
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    return auth_state->policy != NULL ? auth_state->policy : &api->env->login_rules;
 }
 
-void service_access_catch_up(struct sr_service *service)
+void api_access_refresh(struct sr_api *api)
 {
-    (void)sr_access_catch_up(service->access, service->context->store);
+    (void)sr_access_refresh(api->access, api->env->store);
 }
 
 /* ---- Who ---- */
@@ -44,38 +44,38 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-bool api_session_is_valid(const struct sr_service *service, const struct sr_user_session *session,
+bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session *session,
                            uint64_t now_ms)
 {
-    const Strongroom__LoginPolicy *rules = service_login_rules(service);
+    const Strongroom__LoginPolicy *rules = api_login_rules(api);
     return time_since(session->used_ms, now_ms) <= rules->token_idle_timeout_ms &&
            time_since(session->record->login_ms, now_ms) <= rules->token_max_age_ms;
 }
 
 /* The user of @token. NULL: it is none, or no longer one. */
-static const char *user_of_token(struct sr_service *service, const char *token)
+static const char *user_of_token(struct sr_api *api, const char *token)
 {
     uint8_t hash[SR_SESSION_TOKEN_BYTES];
     uint64_t now_ms = sr_clock_wall_ms();
-    service_hash_token(service, token, hash);
-    struct sr_user_session *session = sr_access_session(service->access, hash);
-    if (session == NULL || !api_session_is_valid(service, session, now_ms)) {
+    api_hash_token(api, token, hash);
+    struct sr_user_session *session = sr_access_session(api->access, hash);
+    if (session == NULL || !api_session_is_valid(api, session, now_ms)) {
         return NULL;
     }
     session->used_ms = now_ms > session->used_ms ? now_ms : session->used_ms;
     return session->record->user;
 }
 
-enum sr_api_error service_identify(struct sr_service *service, const struct sr_call *call,
+enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
                                    Strongroom__Caller *ret)
 {
-    const struct sr_access *access = service->access;
+    const struct sr_access *access = api->access;
     strongroom__caller__init(ret);
     if (!sr_access_auth_state(access)->enabled) {
-        return service->context->login_rules.required ? SR_API_AUTH_PENDING : SR_API_NONE;
+        return api->env->login_rules.required ? SR_API_AUTH_PENDING : SR_API_NONE;
     }
     bool has_token = call->token[0] != 0;
-    const char *name = has_token ? user_of_token(service, call->token) : call->actor;
+    const char *name = has_token ? user_of_token(api, call->token) : call->actor;
     const Strongroom__User *user = name == NULL ? NULL : sr_access_user(access, name);
     if (user == NULL) {
         return has_token ? SR_API_INVALID_TOKEN : SR_API_USER_EMPTY;
@@ -85,14 +85,14 @@ enum sr_api_error service_identify(struct sr_service *service, const struct sr_c
     return SR_API_NONE;
 }
 
-enum sr_api_error service_admit_anonymous(struct sr_service *service, const struct sr_call *call)
+enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *call)
 {
     if (!call->is_anonymous) {
         return SR_API_NONE;
     }
     Strongroom__Caller caller;
-    enum sr_api_error error = service_identify(service, call, &caller);
-    if (error == SR_API_NONE && !sr_access_auth_state(service->access)->enabled) {
+    enum sr_api_error error = api_identify(api, call, &caller);
+    if (error == SR_API_NONE && !sr_access_auth_state(api->access)->enabled) {
         error = SR_API_USER_EMPTY;
     }
     *call->has_logged_in |= error == SR_API_NONE;
@@ -101,21 +101,21 @@ enum sr_api_error service_admit_anonymous(struct sr_service *service, const stru
 
 /* ---- What ---- */
 
-enum sr_api_error service_permits(struct sr_service *service, const struct sr_call *call,
+enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call,
                                   enum sr_right right, struct sr_bytes key,
                                   struct sr_bytes range_end)
 {
     Strongroom__Caller caller;
-    enum sr_api_error error = service_identify(service, call, &caller);
-    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
+    enum sr_api_error error = api_identify(api, call, &caller);
+    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
         return error;
     }
-    return sr_access_permits(service->access, caller.user, right, key, range_end)
+    return sr_access_permits(api->access, caller.user, right, key, range_end)
                ? SR_API_NONE
                : SR_API_PERMISSION_DENIED;
 }
 
-static bool is_about_keys(const ProtobufCMessage *message)
+static bool accesses_keys(const ProtobufCMessage *message)
 {
     return message->descriptor == &etcdserverpb__range_request__descriptor ||
            message->descriptor == &etcdserverpb__put_request__descriptor ||
@@ -152,45 +152,45 @@ static bool permits_keys(struct sr_access *access, const char *user,
            sr_access_permits_txn(access, user, (const Etcdserverpb__TxnRequest *)message);
 }
 
-enum sr_api_error service_permits_request(struct sr_service *service, const struct sr_call *call,
+enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,
                                           const ProtobufCMessage *message)
 {
     Strongroom__Caller caller;
-    enum sr_api_error error = service_identify(service, call, &caller);
-    if (error != SR_API_NONE && !is_about_keys(message) && service_is_listed(service, call)) {
+    enum sr_api_error error = api_identify(api, call, &caller);
+    if (error != SR_API_NONE && !accesses_keys(message) && api_is_listed_admin(api, call)) {
         return SR_API_NONE; /* an administrator, who asks about the cluster */
     }
-    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
+    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
         return error;
     }
-    return permits_keys(service->access, caller.user, message) ? SR_API_NONE
+    return permits_keys(api->access, caller.user, message) ? SR_API_NONE
                                                                : SR_API_PERMISSION_DENIED;
 }
 
-enum sr_api_error service_permits_root(struct sr_service *service, const struct sr_call *call)
+enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call)
 {
     Strongroom__Caller caller;
-    enum sr_api_error error = service_identify(service, call, &caller);
-    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
+    enum sr_api_error error = api_identify(api, call, &caller);
+    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
         return error;
     }
-    return sr_access_is_root(service->access, caller.user) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
+    return sr_access_is_root(api->access, caller.user) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
-enum sr_api_error service_permits_export(struct sr_service *service, const struct sr_call *call)
+enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call)
 {
     Strongroom__Caller caller;
-    enum sr_api_error error = service_identify(service, call, &caller);
-    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
+    enum sr_api_error error = api_identify(api, call, &caller);
+    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
         return error;
     }
-    return sr_access_has_role(service->access, caller.user, "export") ? SR_API_NONE
+    return sr_access_has_role(api->access, caller.user, "export") ? SR_API_NONE
                                                                       : SR_API_EXPORT_DENIED;
 }
 
-void service_fill_caller(struct sr_service *service, const struct sr_call *call,
+void api_fill_caller(struct sr_api *api, const struct sr_call *call,
                          Strongroom__Caller *ret)
 {
-    (void)service_identify(service, call, ret); /* nobody: apply says so, if it matters by then */
-    ret->administrator = service_is_listed(service, call);
+    (void)api_identify(api, call, ret); /* nobody: apply says so, if it matters by then */
+    ret->administrator = api_is_listed_admin(api, call);
 }

@@ -13,46 +13,46 @@
 
 /* Whether the change needs no check: it will fail anyway, changes nothing, or is about a place that
  * no node has taken yet, or there is no other member. */
-static bool is_harmless(const Strongroom__Membership *record,
+static bool needs_no_probe(const Strongroom__Membership *membership,
                         const Strongroom__MemberInfo *known, const char *address)
 {
-    return known == NULL || known->feature_level == 0 || record->n_members == 1 ||
+    return known == NULL || known->feature_level == 0 || membership->n_members == 1 ||
            !sr_is_address(address) || strcmp(known->peer_address, address) == 0;
 }
 
-bool service_address_check(struct sr_service *service, struct sr_call *call,
-                           const Strongroom__Membership *record, uint64_t member,
+bool api_address_check(struct sr_api *api, struct sr_call *call,
+                           const Strongroom__Membership *membership, uint64_t member,
                            const char *address, bool forced)
 {
-    const struct sr_service_context *context = service->context;
-    const Strongroom__MemberInfo *known = service_record_find(record, member);
-    if (is_harmless(record, known, address)) {
+    const struct sr_api_env *env = api->env;
+    const Strongroom__MemberInfo *known = api_membership_find(membership, member);
+    if (needs_no_probe(membership, known, address)) {
         return true;
     }
-    if (!service_change_judge(service, call, record, SR_ACTION_MOVE, member, "", forced)) {
+    if (!api_change_validate(api, call, membership, SR_ACTION_MOVE, member, "", forced)) {
         return false;
     }
-    if (forced || service->tries > 0 || context->probes == NULL) {
+    if (forced || api->tries > 0 || env->probes == NULL) {
         return true; /* tries > 0: this is the second run, after the member has answered */
     }
-    struct service_pending *pending = service_pending_add(service, call, SERVICE_PROBE);
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_PROBE);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
-    } else if (!sr_probes_start(context->probes, service->origin, pending->sequence, member,
+    } else if (!sr_probes_start(env->probes, api->origin, pending->sequence, member,
                               known->name, address)) {
-        service_pending_fail(service, pending, SR_API_TOO_MANY_REQUESTS);
+        api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
     }
     return false;
 }
 
-void api_address_on_result(struct sr_service *service, struct service_pending *pending,
+void api_address_on_result(struct sr_api *api, struct api_pending *pending,
                               const struct sr_result *result)
 {
     if (result->error != SR_API_NONE) {
-        service_pending_fail(service, pending, result->error);
+        api_pending_fail(api, pending, result->error);
         return;
     }
     struct sr_call *call = pending->call;
-    service_pending_drop(service, pending);
-    service_call_again(service, call, 1);
+    api_pending_drop(api, pending);
+    api_call_retry(api, call, 1);
 }

@@ -8,26 +8,26 @@
 #include "base/log.h"
 #include "node/api/internal.h"
 
-bool service_is_listed(const struct sr_service *service, const struct sr_call *call)
+bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call)
 {
-    const struct sr_service_context *context = service->context;
-    for (size_t i = 0; i < context->administrator_count; i++) {
-        if (strcmp(context->administrators[i], call->actor) == 0) {
+    const struct sr_api_env *env = api->env;
+    for (size_t i = 0; i < env->administrator_count; i++) {
+        if (strcmp(env->administrators[i], call->actor) == 0) {
             return true;
         }
     }
     return false;
 }
 
-bool service_is_administrator(struct sr_service *service, const struct sr_call *call)
+bool api_is_administrator(struct sr_api *api, const struct sr_call *call)
 {
-    if (service->context->administrator_count == 0 || service_is_listed(service, call)) {
+    if (api->env->administrator_count == 0 || api_is_listed_admin(api, call)) {
         return true;
     }
-    unsigned left_out = 0;
-    if (sr_log_rate_allows(&service->denials, &left_out)) {
+    unsigned suppressed = 0;
+    if (sr_log_rate_allows(&api->denials, &suppressed)) {
         sr_log(SR_LOG_WARN, "audit", "refused: not an administrator",
-               "actor=\"%s\" method=%s not_logged=%u", call->actor, call->path, left_out);
+               "actor=\"%s\" method=%s not_logged=%u", call->actor, call->path, suppressed);
     }
     return false;
 }

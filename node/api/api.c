@@ -27,103 +27,103 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
 }
 
 /* Whether @call may go on. If not, it has failed, or runs again when this node has caught up. */
-static bool admits(struct sr_service *service, struct sr_call *call,
-                   const struct service_method *method)
+static bool admits(struct sr_api *api, struct sr_call *call,
+                   const struct api_method *method)
 {
-    enum sr_api_error error = service_admit_anonymous(service, call);
-    if (error == SR_API_NONE || method->run == service_authenticate) {
+    enum sr_api_error error = api_admit_anonymous(api, call);
+    if (error == SR_API_NONE || method->handle == api_authenticate) {
         return true;
     }
     if (call->token[0] == 0) {
         call->on_fail = NULL; /* not audited, like a failed handshake */
         sr_call_fail_api(call, error);
-    } else if (method->run == service_watch) {
+    } else if (method->handle == api_watch) {
         return true; /* it catches up by itself: watch_admits */
-    } else if ((method->also & STREAM) != 0) {
+    } else if ((method->flags & STREAM) != 0) {
         sr_call_fail_api(call, error); /* its message is not kept for a second try */
     } else {
-        api_reject_after_catch_up(service, call, error);
+        api_reject_after_catch_up(api, call, error);
     }
     return false;
 }
 
-static void make_call(struct sr_service *service, struct sr_call *call)
+static void dispatch_call(struct sr_api *api, struct sr_call *call)
 {
-    const struct service_method *method = service_method_of(call->path);
+    const struct api_method *method = api_method_of(call->path);
     if (method == NULL) {
-        service_fail_unknown(call);
+        api_fail_unknown(call);
         return;
     }
     struct sr_err err = {0};
-    call->on_fail = service_audit_on_fail;
-    call->on_fail_arg = service;
-    service_access_catch_up(service);
-    if (!admits(service, call, method)) {
-        sr_arena_reset(&service->arena);
+    call->on_fail = api_audit_on_fail;
+    call->on_fail_arg = api;
+    api_access_refresh(api);
+    if (!admits(api, call, method)) {
+        sr_arena_reset(&api->arena);
         return;
     }
-    ProtobufCMessage *message = sr_message_unpack(method->request, &service->arena,
+    ProtobufCMessage *message = sr_message_unpack(method->request, &api->arena,
                                                   call->message.data, call->message.size, &err);
     enum sr_api_error error =
-        message == NULL ? SR_API_NONE : api_check_admission(service, call, method, message);
+        message == NULL ? SR_API_NONE : api_check_admission(api, call, method, message);
     if (message == NULL) {
         fail_unmarshalling(call, &err);
     } else if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
-    } else if ((error = api_authorize(service, call, method, message)) != SR_API_NONE) {
-        api_reject_after_catch_up(service, call, error);
-    } else if (service_audit_admits(service, call, message, method->also)) {
-        method->run(service, call, message);
+    } else if ((error = api_authorize(api, call, method, message)) != SR_API_NONE) {
+        api_reject_after_catch_up(api, call, error);
+    } else if (api_audit_admits(api, call, message, method->flags)) {
+        method->handle(api, call, message);
     }
-    sr_arena_reset(&service->arena);
+    sr_arena_reset(&api->arena);
 }
 
-ProtobufCMessage *service_unpack_again(struct sr_service *service, const struct sr_call *call)
+ProtobufCMessage *api_unpack_request(struct sr_api *api, const struct sr_call *call)
 {
-    return sr_message_unpack(service_method_of(call->path)->request, &service->arena,
+    return sr_message_unpack(api_method_of(call->path)->request, &api->arena,
                              call->message.data, call->message.size, NULL);
 }
 
 static bool is_stream(void *arg, const char *path)
 {
     (void)arg;
-    const struct service_method *method = service_method_of(path);
-    return method != NULL && (method->also & STREAM) != 0;
+    const struct api_method *method = api_method_of(path);
+    return method != NULL && (method->flags & STREAM) != 0;
 }
 
 static bool on_message(void *arg, struct sr_call *call)
 {
-    struct sr_service *service = arg;
-    struct service_stream *stream = call->stream;
+    struct sr_api *api = arg;
+    struct api_stream *stream = call->stream;
     if (stream == NULL || stream->kind->message == NULL) {
         return true; /* it needs only the first one, as a unary call does */
     }
-    if (call->is_anonymous && service_method_of(call->path)->run == service_lease_keep_alive) {
-        service_access_catch_up(service);
-        enum sr_api_error error = service_admit_anonymous(service, call);
+    if (call->is_anonymous && api_method_of(call->path)->handle == api_lease_keep_alive) {
+        api_access_refresh(api);
+        enum sr_api_error error = api_admit_anonymous(api, call);
         if (error != SR_API_NONE) {
-            service_stream_fail(service, stream, error);
+            api_stream_fail(api, stream, error);
             return true;
         }
     }
     struct sr_err err = {0};
     ProtobufCMessage *message =
-        sr_message_unpack(service_method_of(call->path)->request, &service->arena,
+        sr_message_unpack(api_method_of(call->path)->request, &api->arena,
                           call->message.data, call->message.size, &err);
-    bool taken = true;
+    bool accepted = true;
     if (message == NULL) {
-        service_stream_cancel(service, stream);
+        api_stream_cancel(api, stream);
         fail_unmarshalling(call, &err);
     } else {
-        taken = stream->kind->message(service, stream, message);
+        accepted = stream->kind->message(api, stream, message);
     }
-    sr_arena_reset(&service->arena);
-    return taken;
+    sr_arena_reset(&api->arena);
+    return accepted;
 }
 
 static void on_half_close(void *arg, struct sr_call *call)
 {
-    struct service_stream *stream = call->stream;
+    struct api_stream *stream = call->stream;
     if (stream != NULL && stream->kind->half_close != NULL) {
         stream->kind->half_close(arg, stream);
     }
@@ -131,118 +131,118 @@ static void on_half_close(void *arg, struct sr_call *call)
 
 static void on_wake(void *arg)
 {
-    service_streams_turn(arg);
-    service_watches_unblock(arg);
+    api_streams_poll(arg);
+    api_watches_unblock(arg);
 }
 
 static void on_drain(void *arg)
 {
-    struct sr_service *service = arg;
-    service->is_draining = true;
-    service_audit_tick(service, UINT64_MAX);
-    service_watches_drain(service);
-    service_streams_fail_all(service, SR_API_STOPPED);
+    struct sr_api *api = arg;
+    api->is_draining = true;
+    api_audit_tick(api, UINT64_MAX);
+    api_watches_drain(api);
+    api_streams_fail_all(api, SR_API_STOPPED);
 }
 
 static void on_call(void *arg, struct sr_call *call)
 {
-    struct sr_service *service = arg;
-    service->tries = 0;
-    service_follow_reloads(service);
-    make_call(service, call);
+    struct sr_api *api = arg;
+    api->tries = 0;
+    api_refresh_env(api);
+    dispatch_call(api, call);
 }
 
-void api_call_retry_caught_up(struct sr_service *service, struct service_pending *pending)
+void api_call_retry_caught_up(struct sr_api *api, struct api_pending *pending)
 {
     struct sr_call *call = pending->call;
     unsigned tries = pending->change.tries;
-    service_pending_drop(service, pending);
-    service->is_current = true;
-    service_call_again(service, call, tries);
-    service->is_current = false;
+    api_pending_drop(api, pending);
+    api->is_caught_up = true;
+    api_call_retry(api, call, tries);
+    api->is_caught_up = false;
 }
 
-void service_call_again(struct sr_service *service, struct sr_call *call, unsigned tries)
+void api_call_retry(struct sr_api *api, struct sr_call *call, unsigned tries)
 {
-    service->tries = tries;
-    make_call(service, call);
+    api->tries = tries;
+    dispatch_call(api, call);
 }
 
-void service_call_cancel(struct sr_service *service, struct sr_call *call)
+void api_call_cancel(struct sr_api *api, struct sr_call *call)
 {
     if (call->stream != NULL) {
-        service_stream_cancel(service, call->stream);
+        api_stream_cancel(api, call->stream);
     }
     if (call->state != NULL) {
-        service_pending_drop(service, call->state);
+        api_pending_drop(api, call->state);
     }
 }
 
 static void on_cancel(void *arg, struct sr_call *call)
 {
-    service_call_cancel(arg, call);
+    api_call_cancel(arg, call);
 }
 
 static bool on_page(void *arg, struct sr_rpc_page *page)
 {
-    const struct sr_service *service = arg;
-    return service->context->page != NULL && service->context->page(service->context->arg, page);
+    const struct sr_api *api = arg;
+    return api->env->page != NULL && api->env->page(api->env->arg, page);
 }
 
 /* ---- Life ---- */
 
-struct sr_service *sr_service_new(const struct sr_service_context *context, uint64_t origin,
+struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin,
                                   struct sr_mailbox *mailbox)
 {
-    struct sr_service *service = sr_zalloc(sizeof(*service));
-    service->context = context;
-    service->origin = origin;
-    service->mailbox = mailbox;
-    service_members_view_tick(service);
-    sr_arena_init(&service->arena, (size_t)SR_UNPACK_BYTES_MAX);
-    service->token_secret = sr_secret_alloc(SR_TOKEN_SECRET_BYTES);
-    sr_random_bytes(service->token_secret, SR_TOKEN_SECRET_BYTES);
-    service->access = sr_access_new();
-    sr_random_bytes(&service->own_origin, sizeof(service->own_origin));
-    service_login_init(service);
-    service_audit_init(service);
-    service->encryptor = sr_subject_encryptor_new(context->store);
-    service_header_init(service);
-    service_pending_init(service);
-    sr_list_init(&service->streams);
-    sr_list_init(&service->turns);
-    sr_list_init(&service->workers);
-    sr_list_init(&service->subrequests);
-    sr_list_init(&service->ready_subrequests);
-    service_watches_init(service);
-    return service;
+    struct sr_api *api = sr_zalloc(sizeof(*api));
+    api->env = env;
+    api->origin = origin;
+    api->mailbox = mailbox;
+    api_members_view_tick(api);
+    sr_arena_init(&api->arena, (size_t)SR_UNPACK_BYTES_MAX);
+    api->token_secret = sr_secret_alloc(SR_TOKEN_SECRET_BYTES);
+    sr_random_bytes(api->token_secret, SR_TOKEN_SECRET_BYTES);
+    api->access = sr_access_new();
+    sr_random_bytes(&api->async_origin, sizeof(api->async_origin));
+    api_login_init(api);
+    api_audit_init(api);
+    api->encryptor = sr_subject_encryptor_new(env->store);
+    api_header_init(api);
+    api_pending_init(api);
+    sr_list_init(&api->streams);
+    sr_list_init(&api->pollers);
+    sr_list_init(&api->workers);
+    sr_list_init(&api->subrequests);
+    sr_list_init(&api->ready_subrequests);
+    api_watches_init(api);
+    return api;
 }
 
-void sr_service_free(struct sr_service *service)
+void sr_api_free(struct sr_api *api)
 {
-    if (service == NULL) {
+    if (api == NULL) {
         return;
     }
-    api_subrequests_close(service);
-    api_workers_reap(service, true);
-    service_pending_close(service);
-    service_watches_close(service);
-    sr_subject_encryptor_free(service->encryptor);
-    service_login_close(service);
-    service_audit_close(service);
-    sr_access_free(service->access);
-    sr_secret_free(service->token_secret, SR_TOKEN_SECRET_BYTES);
-    sr_arena_close(&service->arena);
-    sr_buf_close(&service->reply);
-    sr_free(service);
+    api_subrequests_close(api);
+    api_workers_reap(api, true);
+    api_pending_close(api);
+    api_watches_close(api);
+    sr_subject_encryptor_free(api->encryptor);
+    api_login_close(api);
+    api_audit_close(api);
+    sr_access_free(api->access);
+    sr_secret_free(api->token_secret, SR_TOKEN_SECRET_BYTES);
+    sr_arena_close(&api->arena);
+    sr_buf_close(&api->reply);
+    sr_free(api);
 }
 
-struct sr_rpc_handler sr_service_handler(struct sr_service *service)
+struct sr_rpc_handler sr_api_handler(struct sr_api *api)
 {
     return (struct sr_rpc_handler){.on_call = on_call,
-                                   .on_ahead = api_prefetch_subject_key,
+                                   .on_prefetch = api_prefetch_subject_key,
                                    .is_stream = is_stream,
-                                   .on_silent = service_stream_leader_error,
+                                   .on_idle_stream = api_stream_leader_error,
                                    .on_message = on_message,
                                    .on_half_close = on_half_close,
                                    .on_drain = on_drain,
@@ -250,6 +250,6 @@ struct sr_rpc_handler sr_service_handler(struct sr_service *service)
                                    .on_page = on_page,
                                    .on_msg = api_on_msg,
                                    .on_wake = on_wake,
-                                   .on_tick = service_on_tick,
-                                   .arg = service};
+                                   .on_tick = api_on_tick,
+                                   .arg = api};
 }

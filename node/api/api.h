@@ -2,7 +2,7 @@
  *
  * The services of the client API: etcd's KV, Cluster and Maintenance, strongroom.v1, and gRPC
  * health. They check requests, propose writes, read, and answer. Each client loop has its own
- * struct sr_service, which owns the calls that wait.
+ * struct sr_api, which owns the calls that wait.
  */
 #ifndef SR_NODE_API_API_H
 #define SR_NODE_API_API_H
@@ -22,10 +22,10 @@
 #include "storage/state/feed.h"
 
 struct sr_defragment_queue;
-struct sr_service;
+struct sr_api;
 
 /* What the services of all loops share. It must outlive them. */
-struct sr_service_context {
+struct sr_api_env {
     uint64_t cluster_id;
     uint64_t member_id;
     const struct sr_config *config;
@@ -42,7 +42,7 @@ struct sr_service_context {
     /* Of this node's configuration. The leader makes them those of the cluster. */
     Strongroom__LoginPolicy login_rules;
     Strongroom__V1__AuditPolicy audit; /* what this node's configuration asks for */
-    int zones_min; /* no change may leave a cluster that cannot lose this many zones */
+    int zone_failure_tolerance; /* no change may leave a cluster that cannot lose this many zones */
     /* How far the members are, as the leader told @ret_age_ms ago. Returns how many members there
      * are; 0: nothing is known. Any thread. NULL: nothing is ever known, and no rule is applied. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
@@ -54,14 +54,14 @@ struct sr_service_context {
      * makes no backups. */
     void (*backup_status)(void *arg, struct sr_backup_scheduler_view *ret);
     void (*start_backup)(void *arg);
-    /* As sr_rotation_list and sr_rotation_change. */
+    /* As sr_rotation_list and sr_rotation_rotate. */
     struct sr_key_list *(*list_keys)(void *arg);
     int (*rotate_key)(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err);
     struct sr_defragment_queue *defragment;
     /* As sr_peers_version. NULL: none is known. */
     void (*version)(void *arg, uint64_t member, char *ret);
     struct sr_watch_metrics *watch_metrics;
-    unsigned watch_progress_ms;                 /* how often quiet watchers hear how far they are */
+    unsigned watch_progress_interval_ms;                 /* how often quiet watchers hear how far they are */
     const struct sr_certificates *certificates; /* to warn before they end; NULL: no warnings */
     struct sr_probes *probes; /* asks members at their new addresses; NULL: does not ask */
     /* Make a page for a client, as sr_rpc_handler.on_page. Any thread. NULL: there are none. */
@@ -74,17 +74,17 @@ struct sr_service_context {
     void (*seal)(void *arg, const char *actor, const char *reason);
     const atomic_bool *sealing; /* NULL: never */
     /* A context never changes but for this: a reload appends a new one, and each loop moves on. */
-    _Atomic(struct sr_service_context *) next;
+    _Atomic(struct sr_api_env *) next;
     void *arg;
 };
 
 /* @mailbox is that of the client loop, and @origin its number (node/consensus/answer.h). Answers
  * come there. The service also posts to it itself, to go on with a long read in a later turn. */
-struct sr_service *sr_service_new(const struct sr_service_context *context, uint64_t origin,
+struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin,
                                   struct sr_mailbox *mailbox);
 /* Call it after sr_rpc_free, which delivers all mail. NULL is fine. */
-void sr_service_free(struct sr_service *service);
+void sr_api_free(struct sr_api *api);
 /* The callbacks for sr_rpc_set_handler. */
-struct sr_rpc_handler sr_service_handler(struct sr_service *service);
+struct sr_rpc_handler sr_api_handler(struct sr_api *api);
 
 #endif

@@ -14,78 +14,78 @@
 #include "storage/audit/describe.h"
 #include "storage/state/audit.h"
 
-#define SERVICE_AUDIT_BUDGETS 128
+#define API_AUDIT_BUDGETS 128
 
-struct service_audit {
-    Strongroom__V1__AuditState *record;
+struct api_audit {
+    Strongroom__V1__AuditState *state;
     struct sr_audit_description description; /* of the note in the making */
     uint64_t refilled_ns;
-    struct service_audit_budget {
+    struct api_audit_budget {
         char actor[SR_ACTOR_BYTES_MAX + 1]; /* the last budget is for all that find no other */
         const char *kind;                   /* of what it pays for */
         unsigned spent;
-        uint64_t left_out; /* refusals without an entry */
-    } budgets[SERVICE_AUDIT_BUDGETS];
+        uint64_t suppressed; /* refusals without an entry */
+    } budgets[API_AUDIT_BUDGETS];
 };
 
 /* ---- audit.c ---- */
 
-void service_audit_init(struct sr_service *service);
-void service_audit_close(struct sr_service *service);
+void api_audit_init(struct sr_api *api);
+void api_audit_close(struct sr_api *api);
 
 /* The record, valid until the next call of any function here. */
-const Strongroom__V1__AuditState *service_audit_record(struct sr_service *service);
-bool service_audit_is_on(struct sr_service *service);
+const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api);
+bool api_audit_is_on(struct sr_api *api);
 
 /* Whether reads of any key in @interval are audited. */
-bool service_audit_covers(struct sr_service *service, const struct sr_interval *interval);
+bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval);
 
 /* Whether @call may run now. @flags: AUDITED, NOTED, or neither: then its keys decide. False: it
  * has failed, or runs again when it is recorded. */
-bool service_audit_admits(struct sr_service *service, struct sr_call *call,
+bool api_audit_admits(struct sr_api *api, struct sr_call *call,
                           const ProtobufCMessage *message, unsigned flags);
 
 /* Begin a note on @call, with its request @message (NULL: not known). Returns the user. */
-const char *service_audit_describe(struct sr_service *service, const struct sr_call *call,
+const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
                                    const ProtobufCMessage *message);
 
 /* Propose that note. Its answer comes to @pending; NULL: nowhere. */
-enum sr_api_error service_audit_propose(struct sr_service *service, const struct sr_call *call,
+enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
                                         const char *user, const char *outcome,
-                                        const struct service_pending *pending);
+                                        const struct api_pending *pending);
 
-/* Propose it, and let @call wait. @then gets the answer, with tag 1. After an error the call is as
+/* Propose it, and let @call wait. @resume gets the answer, with tag 1. After an error the call is as
  * it was. */
-enum sr_api_error service_audit_await(struct sr_service *service, struct sr_call *call,
-                                      const char *user, service_then then);
+enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call,
+                                      const char *user, api_resume_fn resume);
 
 /* ---- audit_refusals.c ---- */
 
 /* For sr_call.on_fail. @arg: the service. */
-void service_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
+void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
                            const char *text);
 
 /* Record that @call was refused, with the note that is begun. */
-void api_audit_rejected(struct sr_service *service, const struct sr_call *call, const char *user,
+void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
                            const char *outcome);
 
 /* Whether @call may make an entry. With full disks, all but administrators pay for it from a
  * budget. */
-bool api_audit_has_space(struct sr_service *service, const struct sr_call *call);
+bool api_audit_has_space(struct sr_api *api, const struct sr_call *call);
 /* Whether there is space for the entry of an audited read. While the audit log exceeds its size
  * budget, each client gets a small allowance, which this charges. */
-bool service_audit_takes_read(struct sr_service *service, const struct sr_call *call);
+bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call);
 
 /* Refill the budgets, and record what was left out. UINT64_MAX: the node stops. */
-void service_audit_tick(struct sr_service *service, uint64_t now_ns);
+void api_audit_tick(struct sr_api *api, uint64_t now_ns);
 
 /* ---- v1_audit.c: methods ---- */
 
-void service_audit_status(struct sr_service *service, struct sr_call *call,
+void api_audit_status(struct sr_api *api, struct sr_call *call,
                           ProtobufCMessage *message);
-void service_audit_read(struct sr_service *service, struct sr_call *call,
+void api_audit_read(struct sr_api *api, struct sr_call *call,
                         ProtobufCMessage *message);
-void service_audit_adopt(struct sr_service *service, struct sr_call *call,
+void api_audit_apply_policy(struct sr_api *api, struct sr_call *call,
                          ProtobufCMessage *message);
 
 #endif

@@ -17,23 +17,23 @@
 
 #define BCRYPT_BYTES 60
 
-void api_password_submit(struct sr_service *service, struct sr_call *call, const char *user,
-                          const char *password, const char *hash, uint64_t tag, service_then then)
+void api_password_submit(struct sr_api *api, struct sr_call *call, const char *user,
+                          const char *password, const char *hash, uint64_t tag, api_resume_fn resume)
 {
-    struct service_pending *pending = service_pending_add(service, call, SERVICE_HASH);
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_PASSWORD);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
         return;
     }
-    struct sr_passwords *passwords = service->context->passwords;
-    struct sr_password_call who = {
-        .origin = service->origin, .sequence = pending->sequence, .actor = call->actor};
-    service_request_salt(call, user, who.salt);
-    pending->then = then;
+    struct sr_passwords *passwords = api->env->passwords;
+    struct sr_password_call caller = {
+        .origin = api->origin, .sequence = pending->sequence, .actor = call->actor};
+    api_request_salt(call, user, caller.salt);
+    pending->resume = resume;
     pending->tag = tag;
-    if (!(hash == NULL ? sr_passwords_hash(passwords, &who, password)
-                       : sr_passwords_check(passwords, &who, password, hash))) {
-        service_pending_fail(service, pending, SR_API_LOGINS_BUSY);
+    if (!(hash == NULL ? sr_passwords_hash(passwords, &caller, password)
+                       : sr_passwords_check(passwords, &caller, password, hash))) {
+        api_pending_fail(api, pending, SR_API_LOGINS_BUSY);
     }
 }
 
@@ -42,7 +42,7 @@ struct password_request {
     const char *user;
     char **password;
     char **hash;
-    bool has_none; /* the user shall never have one */
+    bool no_password; /* the user shall never have one */
     Strongroom__AuthChange change;
 };
 
@@ -54,7 +54,7 @@ static struct password_request read_request(ProtobufCMessage *message)
         read.user = request->name;
         read.password = &request->password;
         read.hash = &request->hashedpassword;
-        read.has_none = request->options != NULL && request->options->no_password;
+        read.no_password = request->options != NULL && request->options->no_password;
         read.change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_ADD;
         read.change.user_add = request;
     } else {
@@ -70,32 +70,32 @@ static struct password_request read_request(ProtobufCMessage *message)
 }
 
 /* Propose the change with @hash instead of a password. */
-static void propose_hash(struct sr_service *service, struct sr_call *call,
+static void propose_hash(struct sr_api *api, struct sr_call *call,
                          struct password_request *request, char *hash)
 {
-    char nothing[] = "";
+    char empty[] = "";
     sr_secret_wipe(*request->password, strlen(*request->password));
-    *request->password = nothing;
+    *request->password = empty;
     *request->hash = hash;
-    service_auth_propose(service, call, &request->change);
+    api_auth_propose(api, call, &request->change);
 }
 
-static void use_hash(struct sr_service *service, struct sr_call *call, uint64_t tag,
+static void on_hashed(struct sr_api *api, struct sr_call *call, uint64_t tag,
                      struct sr_result *result)
 {
     (void)tag;
-    ProtobufCMessage *message = service_unpack_again(service, call);
+    ProtobufCMessage *message = api_unpack_request(api, call);
     if (message == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS); /* memory is short */
     } else {
         struct password_request request = read_request(message);
-        propose_hash(service, call, &request, (char *)result->body.data);
+        propose_hash(api, call, &request, (char *)result->body.data);
     }
-    sr_arena_reset(&service->arena);
+    sr_arena_reset(&api->arena);
 }
 
 /* etcd wants the base64 of a bcrypt string. */
-static void take_bcrypt(struct sr_service *service, struct sr_call *call,
+static void import_bcrypt(struct sr_api *api, struct sr_call *call,
                         struct password_request *request)
 {
     unsigned char hash[BCRYPT_BYTES + 3] = {0};
@@ -107,27 +107,27 @@ static void take_bcrypt(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_HASH_INVALID);
         return;
     }
-    propose_hash(service, call, request, (char *)hash);
+    propose_hash(api, call, request, (char *)hash);
 }
 
-void service_user_password(struct sr_service *service, struct sr_call *call,
+void api_user_password(struct sr_api *api, struct sr_call *call,
                            ProtobufCMessage *message)
 {
     struct password_request request = read_request(message);
     char text[SR_PASSWORD_TEXT_MAX];
-    char nothing[] = "";
+    char empty[] = "";
     call->is_secret = true;
-    if (!service_acts_at(service, SR_FEATURE_LEVEL_LEASES)) {
+    if (!api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
         sr_call_fail_api(call, SR_API_LEASES_LEVEL);
-    } else if (request.has_none) {
-        propose_hash(service, call, &request, nothing);
+    } else if (request.no_password) {
+        propose_hash(api, call, &request, empty);
     } else if ((*request.password)[0] == 0 && (*request.hash)[0] != 0) {
-        take_bcrypt(service, call, &request);
-    } else if (!sr_password_is_good(service_login_rules(service), request.user, *request.password,
+        import_bcrypt(api, call, &request);
+    } else if (!sr_password_validate(api_login_rules(api), request.user, *request.password,
                                     text)) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
     } else {
-        api_password_submit(service, call, request.user, *request.password, NULL, 0, use_hash);
+        api_password_submit(api, call, request.user, *request.password, NULL, 0, on_hashed);
         sr_secret_wipe(*request.password, strlen(*request.password));
     }
 }

@@ -27,7 +27,7 @@ static struct campaign *campaign_of(struct api_subrequest *subrequest)
     return sr_container(subrequest, struct campaign, waiter.subrequest);
 }
 
-static void elected(struct api_waiter *waiter, int64_t revision)
+static void on_elected(struct api_waiter *waiter, int64_t revision)
 {
     struct campaign *campaign = campaign_of(&waiter->subrequest);
     V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
@@ -35,8 +35,8 @@ static void elected(struct api_waiter *waiter, int64_t revision)
     struct sr_buf name = campaign->name;
     struct sr_buf key = campaign->waiter.key;
     campaign->name = campaign->waiter.key = (struct sr_buf){0}; /* they outlive the errand */
-    leader.name = service_data(&name);
-    leader.key = service_data(&key);
+    leader.name = api_binary_data(&name);
+    leader.key = api_binary_data(&key);
     leader.rev = campaign->waiter.revision;
     leader.lease = campaign->waiter.lease;
     response.leader = &leader;
@@ -46,21 +46,21 @@ static void elected(struct api_waiter *waiter, int64_t revision)
 }
 
 /* Make a transaction that puts @value if the leader's key still is his. */
-static void guard_put(struct service_guarded *guarded, Etcdserverpb__RequestOp *op,
+static void build_put(struct api_conditional_txn *conditional, Etcdserverpb__RequestOp *op,
                       Etcdserverpb__PutRequest *put, const struct api_waiter *waiter)
 {
     etcdserverpb__request_op__init(op);
     etcdserverpb__put_request__init(put);
-    put->key = service_data(&waiter->key);
-    put->value = service_data(&waiter->value);
+    put->key = api_binary_data(&waiter->key);
+    put->value = api_binary_data(&waiter->value);
     put->lease = waiter->lease;
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     op->request_put = put;
-    service_guard(guarded, put->key, waiter->revision, op);
+    api_conditional_txn_init(conditional, put->key, waiter->revision, op);
 }
 
 /* The revision of a guarded change. 0: it failed, and so has the errand. */
-static int64_t changed(struct api_subrequest *subrequest, bool *ret_succeeded)
+static int64_t txn_revision(struct api_subrequest *subrequest, bool *ret_succeeded)
 {
     Etcdserverpb__TxnResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
@@ -76,22 +76,22 @@ static int64_t changed(struct api_subrequest *subrequest, bool *ret_succeeded)
 static void close_campaign(struct api_subrequest *subrequest)
 {
     sr_buf_close(&campaign_of(subrequest)->name);
-    service_queue_close(subrequest);
+    api_queue_close(subrequest);
 }
 
-void service_campaign(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_campaign(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const V3electionpb__CampaignRequest *request = (V3electionpb__CampaignRequest *)message;
     struct campaign *campaign = sr_zalloc(sizeof(*campaign));
     struct api_waiter *waiter = &campaign->waiter;
     sr_buf_append(&campaign->name, request->name.data, request->name.len);
-    service_queue_prefix(&waiter->prefix, request->name);
+    api_queue_prefix(&waiter->prefix, request->name);
     sr_buf_append(&waiter->value, request->value.data, request->value.len);
     waiter->lease = request->lease;
     waiter->expired_text = "election: not leader";
-    waiter->served = elected;
+    waiter->on_done = on_elected;
     waiter->subrequest.close = close_campaign;
-    service_queue_enter(service, waiter, call);
+    api_queue_enter(api, waiter, call);
 }
 
 /* ---- Proclaim and Resign: by who leads, as his key says ---- */
@@ -103,7 +103,7 @@ static struct api_waiter *waiter_of(struct api_subrequest *subrequest)
     return sr_container(subrequest, struct api_waiter, subrequest);
 }
 
-static void begin_as_leader(struct sr_service *service, struct sr_call *call,
+static void start_as_leader(struct sr_api *api, struct sr_call *call,
                             const V3electionpb__LeaderKey *leader, ProtobufCBinaryData value,
                             api_subrequest_step *step)
 {
@@ -116,16 +116,16 @@ static void begin_as_leader(struct sr_service *service, struct sr_call *call,
     sr_buf_append(&waiter->value, value.data, value.len);
     waiter->revision = leader->rev;
     waiter->lease = leader->lease;
-    waiter->subrequest.close = service_queue_close;
+    waiter->subrequest.close = api_queue_close;
     waiter->subrequest.is_short_lived = true;
-    api_subrequest_start(service, &waiter->subrequest, call, step);
+    api_subrequest_start(api, &waiter->subrequest, call, step);
 }
 
-static void proclaimed(struct api_subrequest *subrequest)
+static void on_proclaimed(struct api_subrequest *subrequest)
 {
     V3electionpb__ProclaimResponse response = V3ELECTIONPB__PROCLAIM_RESPONSE__INIT;
     bool succeeded = false;
-    int64_t revision = changed(subrequest, &succeeded);
+    int64_t revision = txn_revision(subrequest, &succeeded);
     if (revision != 0 && succeeded) {
         api_subrequest_reply(subrequest, revision, &response.base);
     } else if (revision != 0) {
@@ -135,20 +135,20 @@ static void proclaimed(struct api_subrequest *subrequest)
 
 static void proclaim(struct api_subrequest *subrequest)
 {
-    struct service_guarded guarded;
+    struct api_conditional_txn conditional;
     Etcdserverpb__RequestOp op;
     Etcdserverpb__PutRequest put;
-    guard_put(&guarded, &op, &put, waiter_of(subrequest));
-    api_subrequest_send(subrequest, TXN, &guarded.txn.base, proclaimed);
+    build_put(&conditional, &op, &put, waiter_of(subrequest));
+    api_subrequest_send(subrequest, TXN, &conditional.txn.base, on_proclaimed);
 }
 
-void service_proclaim(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_proclaim(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const V3electionpb__ProclaimRequest *request = (V3electionpb__ProclaimRequest *)message;
-    begin_as_leader(service, call, request->leader, request->value, proclaim);
+    start_as_leader(api, call, request->leader, request->value, proclaim);
 }
 
-static void resigned(struct api_waiter *waiter, int64_t revision)
+static void on_resigned(struct api_waiter *waiter, int64_t revision)
 {
     V3electionpb__ResignResponse response = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
     api_subrequest_reply(&waiter->subrequest, revision, &response.base);
@@ -157,13 +157,13 @@ static void resigned(struct api_waiter *waiter, int64_t revision)
 static void resign(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
-    waiter->revision = waiter->revision > 0 ? waiter->revision : 0; /* never SERVICE_ANY_REVISION */
-    waiter->served = resigned;
-    service_queue_release(subrequest);
+    waiter->revision = waiter->revision > 0 ? waiter->revision : 0; /* never API_ANY_REVISION */
+    waiter->on_done = on_resigned;
+    api_queue_release(subrequest);
 }
 
-void service_resign(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_resign(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const V3electionpb__ResignRequest *request = (V3electionpb__ResignRequest *)message;
-    begin_as_leader(service, call, request->leader, (ProtobufCBinaryData){0}, resign);
+    start_as_leader(api, call, request->leader, (ProtobufCBinaryData){0}, resign);
 }

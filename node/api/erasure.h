@@ -9,22 +9,22 @@
 #include "proto/erasure.pb-c.h"
 #include "storage/state/subject_command.h"
 
-void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
-void service_erasure_cancel(struct sr_service *service, struct sr_call *call,
+void api_erase(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+void api_erasure_cancel(struct sr_api *api, struct sr_call *call,
                             ProtobufCMessage *message);
-void service_erasure_confirm(struct sr_service *service, struct sr_call *call,
+void api_erasure_confirm(struct sr_api *api, struct sr_call *call,
                              ProtobufCMessage *message);
-void service_erasure_status(struct sr_service *service, struct sr_call *call,
+void api_erasure_status(struct sr_api *api, struct sr_call *call,
                             ProtobufCMessage *message);
 
 /* As sr_rpc_handler.on_ahead: for a put below a subject, its key is fetched. */
 bool api_prefetch_subject_key(void *arg, const char *path, struct sr_bytes message);
 /* Seal the values of @command, which @pending is about to propose. False: the slot is free, and the
  * call has been answered or will run again. */
-bool api_encrypt_values(struct sr_service *service, struct service_pending *pending,
+bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
                          Strongroom__Command *command);
 /* Apply has refused the write of @pending, since a key has changed on its way: run the call again.
  */
-void api_retry_encryption(struct sr_service *service, struct service_pending *pending);
+void api_retry_encryption(struct sr_api *api, struct api_pending *pending);
 
 #endif

@@ -18,8 +18,8 @@
 static void wake(struct api_subrequest *subrequest)
 {
     if (sr_list_is_empty(&subrequest->ready)) {
-        sr_list_append(&subrequest->service->ready_subrequests, &subrequest->ready);
-        service_go_on(subrequest->service);
+        sr_list_append(&subrequest->api->ready_subrequests, &subrequest->ready);
+        api_schedule_poll(subrequest->api);
     }
 }
 
@@ -27,29 +27,29 @@ static void wake(struct api_subrequest *subrequest)
 
 /* It has ended, by its client or by us. This can be inside any call, so the next turn sees to it.
  */
-static void client_gone(struct sr_service *service, struct service_stream *stream)
+static void client_gone(struct sr_api *api, struct api_stream *stream)
 {
     struct api_subrequest *subrequest = sr_container(stream, struct api_subrequest, stream);
-    (void)service;
+    (void)api;
     subrequest->has_client = false;
     wake(subrequest);
 }
 
-static void tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     struct api_subrequest *subrequest = sr_container(stream, struct api_subrequest, stream);
-    (void)service;
+    (void)api;
     (void)now_ns;
     if (subrequest->wants_tick) {
         wake(subrequest);
     }
 }
 
-void api_subrequest_start(struct sr_service *service, struct api_subrequest *subrequest,
+void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
                           struct sr_call *call, api_subrequest_step *step)
 {
-    static const struct service_stream_kind kind = {.tick = tick, .free = client_gone};
-    subrequest->service = service;
+    static const struct api_stream_kind kind = {.tick = tick, .free = client_gone};
+    subrequest->api = api;
     subrequest->has_client = true;
     subrequest->actor = sr_strdup(call->actor);
     sr_buf_append(&subrequest->client, call->client.data, call->client.size);
@@ -58,26 +58,26 @@ void api_subrequest_start(struct sr_service *service, struct api_subrequest *sub
     subrequest->step = step;
     sr_list_init(&subrequest->ready);
     sr_list_init(&subrequest->all);
-    sr_list_append(&service->subrequests, &subrequest->all);
-    service_stream_begin(service, &subrequest->stream, call, &kind);
+    sr_list_append(&api->subrequests, &subrequest->all);
+    api_stream_open(api, &subrequest->stream, call, &kind);
     wake(subrequest);
     if (subrequest->is_short_lived) {
         sr_list_remove(&subrequest->stream.all);
-    } else if (service->is_draining) {
-        service_stream_fail(service, &subrequest->stream, SR_API_STOPPED);
+    } else if (api->is_draining) {
+        api_stream_fail(api, &subrequest->stream, SR_API_STOPPED);
     }
 }
 
 void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
                           const ProtobufCMessage *response)
 {
-    struct sr_service *service = subrequest->service;
+    struct sr_api *api = subrequest->api;
     struct sr_call *call = subrequest->stream.call;
     sr_check(subrequest->has_client);
     subrequest->on_client_gone = NULL;
     subrequest->run_to_completion = false;
-    service_stream_cancel(service, &subrequest->stream);
-    service_reply(service, call, revision, response);
+    api_stream_cancel(api, &subrequest->stream);
+    api_reply(api, call, revision, response);
 }
 
 static void fail_with(struct api_subrequest *subrequest, enum sr_grpc_code code, const char *text)
@@ -85,7 +85,7 @@ static void fail_with(struct api_subrequest *subrequest, enum sr_grpc_code code,
     struct sr_call *call = subrequest->stream.call;
     subrequest->run_to_completion = false;
     if (subrequest->has_client) {
-        service_stream_cancel(subrequest->service, &subrequest->stream);
+        api_stream_cancel(subrequest->api, &subrequest->stream);
         sr_call_fail(call, code, text);
     } else {
         wake(subrequest);
@@ -178,7 +178,7 @@ static const struct sr_call_operations operations = {.reply = on_reply,
                                                      .end = on_end,
                                                      .reject = end_call,
                                                      .read = on_read,
-                                                     .gather = on_reserve,
+                                                     .reserve = on_reserve,
                                                      .resume = on_resume,
                                                      .has_space = has_space};
 
@@ -201,14 +201,14 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
                                     .token = subrequest->token,
                                     .started_ns = sr_clock_monotonic_ns(),
                                     .deadline_ns = UINT64_MAX};
-    service_call_again(subrequest->service, &subrequest->call, 0);
+    api_call_retry(subrequest->api, &subrequest->call, 0);
 }
 
 void api_subrequest_cancel(struct api_subrequest *subrequest)
 {
     if (subrequest->in_flight) {
         subrequest->in_flight = false;
-        service_call_cancel(subrequest->service, &subrequest->call);
+        api_call_cancel(subrequest->api, &subrequest->call);
     }
 }
 
@@ -281,12 +281,12 @@ static void run(struct api_subrequest *subrequest)
     }
 }
 
-void api_subrequests_poll(struct sr_service *service)
+void api_subrequests_poll(struct sr_api *api)
 {
     struct sr_list now; /* what becomes ready meanwhile waits for the next turn */
     sr_list_init(&now);
-    while (!sr_list_is_empty(&service->ready_subrequests)) {
-        struct sr_list *item = service->ready_subrequests.next;
+    while (!sr_list_is_empty(&api->ready_subrequests)) {
+        struct sr_list *item = api->ready_subrequests.next;
         sr_list_remove(item);
         sr_list_append(&now, item);
     }
@@ -297,9 +297,9 @@ void api_subrequests_poll(struct sr_service *service)
     }
 }
 
-void api_subrequests_close(struct sr_service *service)
+void api_subrequests_close(struct sr_api *api)
 {
-    while (!sr_list_is_empty(&service->subrequests)) {
-        free_subrequest(sr_container(service->subrequests.next, struct api_subrequest, all));
+    while (!sr_list_is_empty(&api->subrequests)) {
+        free_subrequest(sr_container(api->subrequests.next, struct api_subrequest, all));
     }
 }

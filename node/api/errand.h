@@ -20,10 +20,10 @@ typedef void api_subrequest_step(struct api_subrequest *subrequest);
 /* Its owner puts this first into an object of its own, which starts as zeros and is released with
  * sr_free. */
 struct api_subrequest {
-    struct service_stream stream; /* the client's call */
+    struct api_stream stream; /* the client's call */
     bool has_client;
     bool is_short_lived; /* it ends soon by itself: a node that stops waits for it */
-    struct sr_service *service;
+    struct sr_api *api;
     struct sr_list all;   /* in service.errands */
     struct sr_list ready; /* in service.ready_errands, when there is something to do */
     api_subrequest_step *step;
@@ -46,7 +46,7 @@ struct api_subrequest {
 };
 
 /* Serve @call with @subrequest. @step is the first one. */
-void api_subrequest_start(struct sr_service *service, struct api_subrequest *subrequest,
+void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
                           struct sr_call *call, api_subrequest_step *step);
 /* Make a call. @step runs when it is answered, or when there are messages of a stream. The call
  * before this one must have ended. */

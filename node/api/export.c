@@ -93,7 +93,7 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
         return 0;
     }
     Etcdserverpb__SnapshotResponse response = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
-    response.version = service_unconst(SR_ETCD_VERSION);
+    response.version = api_unconst(SR_ETCD_VERSION);
     response.remaining_bytes = export->remaining - size;
     response.blob = (ProtobufCBinaryData){size, export->ready.data};
     size_t packed = etcdserverpb__snapshot_response__get_packed_size(&response);
@@ -103,10 +103,10 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
 }
 
 /* Send what is ready and what the client takes. True: that was the last of it. */
-static bool send_blobs(struct sr_service *service, struct export *export)
+static bool send_blobs(struct sr_api *api, struct export *export)
 {
     for (;;) {
-        struct sr_buf *message = service_reply_buffer(service);
+        struct sr_buf *message = api_reply_buffer(api);
         size_t size = pack_blob(export, message);
         if (size == 0 || !sr_call_send(export->worker.stream.call, message)) {
             return false;
@@ -122,34 +122,34 @@ static bool send_blobs(struct sr_service *service, struct export *export)
     }
 }
 
-static void export_turn(struct sr_service *service, struct service_stream *stream)
+static void poll_export(struct sr_api *api, struct api_stream *stream)
 {
     struct export *export = sr_container(stream, struct export, worker.stream);
     bool exited = atomic_load(&export->worker.exited);
-    enum sr_api_error error = api_reauthorize(service, stream->call);
+    enum sr_api_error error = api_reauthorize(api, stream->call);
     if (error == SR_API_NONE) {
-        error = service_permits_export(service, stream->call);
+        error = api_permits_export(api, stream->call);
     }
     if (error != SR_API_NONE) {
-        service_stream_fail(service, stream, error);
-    } else if (send_blobs(service, export)) {
-        service_stream_end(service, stream);
+        api_stream_fail(api, stream, error);
+    } else if (send_blobs(api, export)) {
+        api_stream_end(api, stream);
     } else if (exited && export->status != SR_OK) {
-        service_stream_fail(service, stream, api_worker_error(export->status));
+        api_stream_fail(api, stream, api_worker_error(export->status));
     }
 }
 
-static void export_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+static void export_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     (void)now_ns;
-    export_turn(service, stream);
+    poll_export(api, stream);
 }
 
 /* The thread still uses the export. */
-static void cancel_export(struct sr_service *service, struct service_stream *stream)
+static void cancel_export(struct sr_api *api, struct api_stream *stream)
 {
     struct export *export = sr_container(stream, struct export, worker.stream);
-    (void)service;
+    (void)api;
     pthread_mutex_lock(&export->mutex);
     atomic_store(&export->worker.stopping, true);
     pthread_cond_signal(&export->drained);
@@ -165,15 +165,15 @@ static void free_export(struct api_worker *worker)
     sr_free(export);
 }
 
-void service_export(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_etcd_snapshot(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_worker_kind kind = {
-        .stream = {.turn = export_turn, .tick = export_tick, .free = cancel_export},
+        .stream = {.poll = poll_export, .tick = export_tick, .free = cancel_export},
         .name = "sr-export",
         .run = run_export,
         .free = free_export};
     (void)message;
-    enum sr_api_error error = service_permits_export(service, call);
+    enum sr_api_error error = api_permits_export(api, call);
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
         return;
@@ -181,7 +181,7 @@ void service_export(struct sr_service *service, struct sr_call *call, ProtobufCM
     struct export *export = sr_zalloc(sizeof(*export));
     pthread_mutex_init(&export->mutex, NULL);
     pthread_cond_init(&export->drained, NULL);
-    if (!api_worker_start(service, &export->worker, call, &kind)) {
+    if (!api_worker_start(api, &export->worker, call, &kind)) {
         free_export(&export->worker);
     }
 }

@@ -17,16 +17,16 @@ struct hash_worker {
     int status;
 };
 
-void service_hash(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_hash(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__HashResponse response = ETCDSERVERPB__HASH_RESPONSE__INIT;
     uint8_t hash[32];
     int64_t revision = 0;
     uint64_t index = 0;
     (void)message;
-    sr_store_state_hash(service->context->store, hash, &revision, &index);
+    sr_store_state_hash(api->env->store, hash, &revision, &index);
     response.hash = sr_get_u32(hash);
-    service_reply(service, call, revision, &response.base);
+    api_reply(api, call, revision, &response.base);
 }
 
 static void run_hash(struct api_worker *worker)
@@ -42,42 +42,42 @@ static void run_hash(struct api_worker *worker)
     }
 }
 
-static void hash_turn(struct sr_service *service, struct service_stream *stream)
+static void poll_hash(struct sr_api *api, struct api_stream *stream)
 {
     struct hash_worker *task = sr_container(stream, struct hash_worker, worker.stream);
     if (!atomic_load(&task->worker.exited)) {
         return;
     }
     if (task->status != SR_OK) {
-        service_stream_fail(service, stream,
+        api_stream_fail(api, stream,
                             task->status == SR_INVALID ? SR_API_COMPACTED
                                                       : api_worker_error(task->status));
         return;
     }
     struct sr_call *call = stream->call;
-    enum sr_api_error error = api_reauthorize(service, call);
+    enum sr_api_error error = api_reauthorize(api, call);
     if (error != SR_API_NONE) {
-        service_stream_fail(service, stream, error);
+        api_stream_fail(api, stream, error);
         return;
     }
     Etcdserverpb__HashKVResponse response = ETCDSERVERPB__HASH_KVRESPONSE__INIT;
     response.hash = task->result.hash;
     response.compact_revision = task->result.compact_revision;
     response.hash_revision = task->result.revision;
-    service_stream_cancel(service, stream);
-    service_reply(service, call, sr_store_revision(service->context->store), &response.base);
+    api_stream_cancel(api, stream);
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
 }
 
-static void hash_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+static void hash_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     (void)now_ns;
-    hash_turn(service, stream);
+    poll_hash(api, stream);
 }
 
 /* The thread still uses the job. */
-static void cancel_hash(struct sr_service *service, struct service_stream *stream)
+static void cancel_hash(struct sr_api *api, struct api_stream *stream)
 {
-    (void)service;
+    (void)api;
     atomic_store(&sr_container(stream, struct hash_worker, worker.stream)->worker.stopping, true);
 }
 
@@ -86,14 +86,14 @@ static void free_hash(struct api_worker *worker)
     sr_free(sr_container(worker, struct hash_worker, worker));
 }
 
-void service_hash_kv(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_hash_kv(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_worker_kind kind = {
-        .stream = {.turn = hash_turn, .tick = hash_tick, .free = cancel_hash},
+        .stream = {.poll = poll_hash, .tick = hash_tick, .free = cancel_hash},
         .name = "sr-hash",
         .run = run_hash,
         .free = free_hash};
-    const struct sr_store *store = service->context->store;
+    const struct sr_store *store = api->env->store;
     int64_t revision = ((const Etcdserverpb__HashKVRequest *)message)->revision;
     if (revision > sr_store_revision(store)) {
         sr_call_fail_api(call, SR_API_FUTURE_REVISION);
@@ -105,7 +105,7 @@ void service_hash_kv(struct sr_service *service, struct sr_call *call, ProtobufC
     }
     struct hash_worker *task = sr_zalloc(sizeof(*task));
     task->revision = revision > 0 ? revision : 0;
-    if (!api_worker_start(service, &task->worker, call, &kind)) {
+    if (!api_worker_start(api, &task->worker, call, &kind)) {
         sr_free(task);
     }
 }

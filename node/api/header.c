@@ -36,86 +36,86 @@ static size_t put_field(uint8_t *out, uint8_t field, uint64_t value)
     return size;
 }
 
-void service_number_append(struct sr_buf *buf, uint8_t tag, uint64_t value)
+void api_number_append(struct sr_buf *buf, uint8_t tag, uint64_t value)
 {
     uint8_t field[FIELD_BYTES_MAX];
     sr_buf_append(buf, field, put_field(field, tag, value));
 }
 
-void service_header_init(struct sr_service *service)
+void api_header_init(struct sr_api *api)
 {
-    const struct sr_service_context *context = service->context;
-    _Static_assert(sizeof(service->identity) >= 2 * FIELD_BYTES_MAX, "room for two ids");
-    size_t size = put_field(service->identity, FIELD_CLUSTER_ID, context->cluster_id);
-    size += put_field(service->identity + size, FIELD_MEMBER_ID, context->member_id);
-    service->identity_size = size;
+    const struct sr_api_env *env = api->env;
+    _Static_assert(sizeof(api->identity) >= 2 * FIELD_BYTES_MAX, "room for two ids");
+    size_t size = put_field(api->identity, FIELD_CLUSTER_ID, env->cluster_id);
+    size += put_field(api->identity + size, FIELD_MEMBER_ID, env->member_id);
+    api->identity_size = size;
 }
 
-void service_header_append(const struct sr_service *service, struct sr_buf *buf, int64_t revision,
+void api_header_append(const struct sr_api *api, struct sr_buf *buf, int64_t revision,
                            uint64_t term)
 {
     uint8_t numbers[2 * FIELD_BYTES_MAX];
     size_t size = put_field(numbers, FIELD_REVISION, (uint64_t)revision);
     size += put_field(numbers + size, FIELD_RAFT_TERM, term);
     /* Both ids and both numbers come to 44 bytes: one byte of length. */
-    sr_check(service->identity_size + size < 0x80);
+    sr_check(api->identity_size + size < 0x80);
     sr_buf_append_u8(buf, FIELD_HEADER);
-    sr_buf_append_u8(buf, (uint8_t)(service->identity_size + size));
-    sr_buf_append(buf, service->identity, service->identity_size);
+    sr_buf_append_u8(buf, (uint8_t)(api->identity_size + size));
+    sr_buf_append(buf, api->identity, api->identity_size);
     sr_buf_append(buf, numbers, size);
 }
 
-void service_message_begin(struct sr_buf *buf, size_t size)
+void api_message_begin(struct sr_buf *buf, size_t size)
 {
     uint8_t head[FIELD_BYTES_MAX];
     sr_check(size > 0);
     sr_buf_append(buf, head, put_field(head, FIELD_MESSAGE, size));
 }
 
-struct sr_buf *service_reply_buffer(struct sr_service *service)
+struct sr_buf *api_reply_buffer(struct sr_api *api)
 {
-    if (service->reply.capacity > REPLY_KEPT_BYTES_MAX) {
-        sr_buf_close(&service->reply);
+    if (api->reply.capacity > REPLY_KEPT_BYTES_MAX) {
+        sr_buf_close(&api->reply);
     }
-    sr_buf_clear(&service->reply);
-    return &service->reply;
+    sr_buf_clear(&api->reply);
+    return &api->reply;
 }
 
-void service_reply_body(struct sr_service *service, struct sr_call *call, int64_t revision,
+void api_reply_body(struct sr_api *api, struct sr_call *call, int64_t revision,
                         uint64_t term, struct sr_bytes body)
 {
-    struct sr_buf *reply = service_reply_buffer(service);
-    service_header_append(service, reply, revision, term);
+    struct sr_buf *reply = api_reply_buffer(api);
+    api_header_append(api, reply, revision, term);
     sr_buf_append(reply, body.data, body.size);
     sr_call_reply(call, reply);
 }
 
-void service_reply_with(struct sr_service *service, struct sr_call *call, int64_t revision,
+void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision,
                         uint64_t term, struct sr_buf *body)
 {
-    if (body->size <= SERVICE_COPIED_BYTES_MAX) {
-        service_reply_body(service, call, revision, term,
+    if (body->size <= API_COPIED_BYTES_MAX) {
+        api_reply_body(api, call, revision, term,
                            (struct sr_bytes){body->data, body->size});
         return;
     }
-    service_header_append(service, body, revision, term);
+    api_header_append(api, body, revision, term);
     sr_call_reply(call, body);
 }
 
-void service_pack(struct sr_service *service, struct sr_buf *buf, int64_t revision,
+void api_pack(struct sr_api *api, struct sr_buf *buf, int64_t revision,
                   const ProtobufCMessage *response)
 {
     struct sr_consensus_info info;
-    sr_consensus_info(service->context->consensus, &info);
-    service_header_append(service, buf, revision, info.term);
+    sr_consensus_info(api->env->consensus, &info);
+    api_header_append(api, buf, revision, info.term);
     size_t size = protobuf_c_message_get_packed_size(response);
     protobuf_c_message_pack(response, sr_buf_extend(buf, size));
 }
 
-void service_reply(struct sr_service *service, struct sr_call *call, int64_t revision,
+void api_reply(struct sr_api *api, struct sr_call *call, int64_t revision,
                    const ProtobufCMessage *response)
 {
-    struct sr_buf *reply = service_reply_buffer(service);
-    service_pack(service, reply, revision, response);
+    struct sr_buf *reply = api_reply_buffer(api);
+    api_pack(api, reply, revision, response);
     sr_call_reply(call, reply);
 }

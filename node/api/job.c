@@ -32,10 +32,10 @@ static void *worker_main(void *arg)
     return NULL;
 }
 
-bool api_worker_start(struct sr_service *service, struct api_worker *worker, struct sr_call *call,
+bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_call *call,
                        const struct api_worker_kind *kind)
 {
-    for (struct sr_list *at = service->workers.next; at != &service->workers; at = at->next) {
+    for (struct sr_list *at = api->workers.next; at != &api->workers; at = at->next) {
         const struct api_worker *other = sr_container(at, struct api_worker, all);
         if (other->kind == kind && !atomic_load(&other->exited)) {
             sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
@@ -43,13 +43,13 @@ bool api_worker_start(struct sr_service *service, struct api_worker *worker, str
         }
     }
     worker->kind = kind;
-    worker->store = service->context->store;
+    worker->store = api->env->store;
     worker->index = sr_store_applied_index(worker->store);
-    sr_consensus_flush(service->context->consensus, worker->index);
-    worker->mailbox = service->mailbox;
+    sr_consensus_flush(api->env->consensus, worker->index);
+    worker->mailbox = api->mailbox;
     sr_list_init(&worker->all);
-    sr_list_append(&service->workers, &worker->all);
-    service_stream_begin(service, &worker->stream, call, &kind->stream);
+    sr_list_append(&api->workers, &worker->all);
+    api_stream_open(api, &worker->stream, call, &kind->stream);
     sr_check(pthread_create(&worker->thread, NULL, worker_main, worker) == 0);
     pthread_setname_np(worker->thread, kind->name);
     return true;
@@ -62,10 +62,10 @@ enum sr_api_error api_worker_error(int status)
                                 : SR_API_STORE_FAILED;
 }
 
-void api_workers_reap(struct sr_service *service, bool all)
+void api_workers_reap(struct sr_api *api, bool all)
 {
     struct sr_list *next = NULL;
-    for (struct sr_list *at = service->workers.next; at != &service->workers; at = next) {
+    for (struct sr_list *at = api->workers.next; at != &api->workers; at = next) {
         next = at->next;
         struct api_worker *worker = sr_container(at, struct api_worker, all);
         if (atomic_load(&worker->stopping) && (all || atomic_load(&worker->exited))) {

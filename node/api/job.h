@@ -12,7 +12,7 @@
 
 /* Its owner puts this first into an object of its own, which starts as zeros. */
 struct api_worker {
-    struct service_stream stream;
+    struct api_stream stream;
     const struct api_worker_kind *kind;
     struct sr_list all; /* in service.jobs */
     struct sr_store *store;
@@ -24,7 +24,7 @@ struct api_worker {
 };
 
 struct api_worker_kind {
-    struct service_stream_kind stream;
+    struct api_stream_kind stream;
     const char *name;                      /* of the thread */
     void (*run)(struct api_worker *worker);  /* on the thread */
     void (*free)(struct api_worker *worker); /* after its end */
@@ -32,7 +32,7 @@ struct api_worker_kind {
 
 /* Serve @call by a thread. A loop has one job of each kind at a time. False: there is one already,
  * and the call was refused; @worker stays the caller's. */
-bool api_worker_start(struct sr_service *service, struct api_worker *worker, struct sr_call *call,
+bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_call *call,
                        const struct api_worker_kind *kind);
 /* On the thread: wait until the disk has all that was applied before the call. Who asks for the
  * state wants to find there what he has saved before. SR_AGAIN: it takes too long, or the call has

@@ -40,7 +40,7 @@
 /* In place of a user's `since`: the hash only takes time, and its failure is not counted. */
 #define NO_USER UINT64_MAX
 
-struct remembered {
+struct cached_login {
     char user[SR_USER_NAME_BYTES_MAX + 1]; /* "": unused */
     uint64_t since;                        /* of the user, when the password was right */
     uint8_t password[KEY_BYTES];           /* its keyed hash */
@@ -49,37 +49,37 @@ struct remembered {
 
 /* A token that was hashed lately. SHA-256 takes 2 us here, and each call needs it two or three
  * times. */
-struct hashed {
+struct cached_token {
     char token[SR_TOKEN_TEXT_BYTES];
     uint8_t hash[SR_TOKEN_HASH_BYTES];
 };
-#define HASHED_COUNT 256 /* by the first two digits of a token */
+#define TOKEN_CACHE_SIZE 256 /* by the first two digits of a token */
 
-struct service_logins {
+struct api_logins {
     uint8_t token_secret[SR_TOKEN_SECRET_BYTES]; /* a token is made of this and a number */
     uint8_t password_key[KEY_BYTES];
     uint64_t last_number;
     size_t next;                                /* the place that is used next */
     char uncounted[SR_USER_NAME_BYTES_MAX + 1]; /* a user whose failure is not proposed yet */
-    struct remembered remembered[SR_LOGINS_REMEMBERED_MAX];
-    struct hashed hashed[HASHED_COUNT];
+    struct cached_login cached_login[SR_LOGIN_CACHE_MAX];
+    struct cached_token cached_token[TOKEN_CACHE_SIZE];
 };
 
-void service_login_init(struct sr_service *service)
+void api_login_init(struct sr_api *api)
 {
-    service->logins = sr_secret_alloc(sizeof(*service->logins));
-    sr_random_bytes(service->logins->token_secret, SR_TOKEN_SECRET_BYTES);
-    sr_random_bytes(service->logins->password_key, KEY_BYTES);
+    api->logins = sr_secret_alloc(sizeof(*api->logins));
+    sr_random_bytes(api->logins->token_secret, SR_TOKEN_SECRET_BYTES);
+    sr_random_bytes(api->logins->password_key, KEY_BYTES);
 }
 
-void service_login_close(struct sr_service *service)
+void api_login_close(struct sr_api *api)
 {
-    sr_secret_free(service->logins, sizeof(*service->logins));
+    sr_secret_free(api->logins, sizeof(*api->logins));
 }
 
 /* ---- What is remembered ---- */
 
-static void hash_with_key(const struct service_logins *logins, const char *password,
+static void hash_with_key(const struct api_logins *logins, const char *password,
                           uint8_t ret[KEY_BYTES])
 {
     unsigned size = 0;
@@ -88,40 +88,40 @@ static void hash_with_key(const struct service_logins *logins, const char *passw
              size == KEY_BYTES);
 }
 
-static struct remembered *find_remembered(struct service_logins *logins, const char *user)
+static struct cached_login *find_cached(struct api_logins *logins, const char *user)
 {
-    for (size_t i = 0; i < SR_LOGINS_REMEMBERED_MAX; i++) {
-        if (strcmp(logins->remembered[i].user, user) == 0) {
-            return &logins->remembered[i];
+    for (size_t i = 0; i < SR_LOGIN_CACHE_MAX; i++) {
+        if (strcmp(logins->cached_login[i].user, user) == 0) {
+            return &logins->cached_login[i];
         }
     }
     return NULL;
 }
 
 /* The last good login of @user, if its password has not changed since. */
-static struct remembered *recall(struct service_logins *logins, const Strongroom__User *user)
+static struct cached_login *lookup_cache(struct api_logins *logins, const Strongroom__User *user)
 {
-    struct remembered *known = find_remembered(logins, user->name);
-    return known != NULL && known->since == user->password_revision ? known : NULL;
+    struct cached_login *cached = find_cached(logins, user->name);
+    return cached != NULL && cached->since == user->password_revision ? cached : NULL;
 }
 
-static bool matches(const struct service_logins *logins, const struct remembered *known,
+static bool matches(const struct api_logins *logins, const struct cached_login *cached,
                     const char *password)
 {
     uint8_t hash[KEY_BYTES];
     hash_with_key(logins, password, hash);
-    return CRYPTO_memcmp(hash, known->password, sizeof(hash)) == 0;
+    return CRYPTO_memcmp(hash, cached->password, sizeof(hash)) == 0;
 }
 
-static void remember(struct service_logins *logins, const char *user, uint64_t since,
+static void cache_login(struct api_logins *logins, const char *user, uint64_t since,
                      const char *password)
 {
-    struct remembered *entry = find_remembered(logins, user);
+    struct cached_login *entry = find_cached(logins, user);
     if (entry == NULL) {
-        entry = &logins->remembered[logins->next];
-        logins->next = (logins->next + 1) % SR_LOGINS_REMEMBERED_MAX;
+        entry = &logins->cached_login[logins->next];
+        logins->next = (logins->next + 1) % SR_LOGIN_CACHE_MAX;
     }
-    *entry = (struct remembered){.since = since};
+    *entry = (struct cached_login){.since = since};
     (void)snprintf(entry->user, sizeof(entry->user), "%s", user);
     hash_with_key(logins, password, entry->password);
 }
@@ -133,7 +133,7 @@ static unsigned digit_of(char digit)
     return (unsigned)(digit <= '9' ? digit - '0' : digit - 'a' + 10) & 15;
 }
 
-void service_hash_token(struct sr_service *service, const char *token,
+void api_hash_token(struct sr_api *api, const char *token,
                         uint8_t ret[SR_TOKEN_HASH_BYTES])
 {
     size_t size = strlen(token);
@@ -141,78 +141,78 @@ void service_hash_token(struct sr_service *service, const char *token,
         sr_token_hash(token, size, ret); /* none of ours */
         return;
     }
-    struct hashed *known = &service->logins->hashed[digit_of(token[0]) * 16 + digit_of(token[1])];
-    if (CRYPTO_memcmp(known->token, token, size) != 0) {
-        memcpy(known->token, token, size);
-        sr_token_hash(token, size, known->hash);
+    struct cached_token *cached = &api->logins->cached_token[digit_of(token[0]) * 16 + digit_of(token[1])];
+    if (CRYPTO_memcmp(cached->token, token, size) != 0) {
+        memcpy(cached->token, token, size);
+        sr_token_hash(token, size, cached->hash);
     }
-    memcpy(ret, known->hash, SR_TOKEN_HASH_BYTES);
+    memcpy(ret, cached->hash, SR_TOKEN_HASH_BYTES);
 }
 
-static void reply_token(struct sr_service *service, struct sr_call *call, uint64_t number)
+static void reply_token(struct sr_api *api, struct sr_call *call, uint64_t number)
 {
     char token[SR_TOKEN_TEXT_BYTES + 1];
-    sr_token_make(service->logins->token_secret, number, token);
+    sr_token_make(api->logins->token_secret, number, token);
     Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
     response.token = token;
     if (call->is_anonymous) {
         *call->has_logged_in = true;
     }
-    service_reply(service, call, sr_store_revision(service->context->store), &response.base);
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
     sr_secret_wipe(token, sizeof(token));
 }
 
-static void hash_token(const struct sr_service *service, uint64_t number,
+static void hash_token(const struct sr_api *api, uint64_t number,
                        uint8_t ret[SR_TOKEN_HASH_BYTES])
 {
     char token[SR_TOKEN_TEXT_BYTES + 1];
-    sr_token_make(service->logins->token_secret, number, token);
+    sr_token_make(api->logins->token_secret, number, token);
     sr_token_hash(token, SR_TOKEN_TEXT_BYTES, ret);
     sr_secret_wipe(token, sizeof(token));
 }
 
 /* Whether token @number still lasts for a good while. */
-static bool is_token_fresh(const struct sr_service *service, uint64_t number)
+static bool is_token_fresh(const struct sr_api *api, uint64_t number)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     uint64_t now_ms = sr_clock_wall_ms();
-    hash_token(service, number, hash);
-    struct sr_user_session *session = sr_access_session(service->access, hash);
-    if (session == NULL || !api_session_is_valid(service, session, now_ms) ||
-        now_ms > session->record->login_ms + service_login_rules(service)->token_max_age_ms / 2) {
+    hash_token(api, number, hash);
+    struct sr_user_session *session = sr_access_session(api->access, hash);
+    if (session == NULL || !api_session_is_valid(api, session, now_ms) ||
+        now_ms > session->record->login_ms + api_login_rules(api)->token_max_age_ms / 2) {
         return false;
     }
     session->used_ms = now_ms > session->used_ms ? now_ms : session->used_ms;
     return true;
 }
 
-static void on_session(struct sr_service *service, struct sr_call *call, uint64_t number,
+static void on_session(struct sr_api *api, struct sr_call *call, uint64_t number,
                        struct sr_result *result)
 {
     const Etcdserverpb__AuthenticateRequest *request =
-        (const Etcdserverpb__AuthenticateRequest *)service_unpack_again(service, call);
+        (const Etcdserverpb__AuthenticateRequest *)api_unpack_request(api, call);
     if (result->error != SR_API_NONE || request == NULL) {
         sr_call_fail_api(call, request == NULL ? SR_API_TOO_MANY_REQUESTS : result->error);
     } else {
-        struct remembered *known = find_remembered(service->logins, request->name);
-        if (known != NULL) {
-            known->number = number;
+        struct cached_login *cached = find_cached(api->logins, request->name);
+        if (cached != NULL) {
+            cached->number = number;
         }
         sr_secret_wipe(request->password, strlen(request->password));
-        reply_token(service, call, number);
+        reply_token(api, call, number);
     }
-    sr_arena_reset(&service->arena);
+    sr_arena_reset(&api->arena);
 }
 
-static void begin_session(struct sr_service *service, struct sr_call *call, char *user,
+static void start_session(struct sr_api *api, struct sr_call *call, char *user,
                           uint64_t since)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
-    uint64_t number = ++service->logins->last_number;
+    uint64_t number = ++api->logins->last_number;
     Strongroom__Login login = STRONGROOM__LOGIN__INIT;
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    hash_token(service, number, hash);
+    hash_token(api, number, hash);
     login.user = user;
     login.password_revision = since;
     uint64_t wall_ms = sr_clock_wall_ms();
@@ -222,9 +222,9 @@ static void begin_session(struct sr_service *service, struct sr_call *call, char
     change.login = &login;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
     command.auth = &change;
-    struct service_pending *pending = service_propose(service, call, &command, SERVICE_WRITE);
+    struct api_pending *pending = api_propose(api, call, &command, API_PENDING_WRITE);
     if (pending != NULL) {
-        pending->then = on_session;
+        pending->resume = on_session;
         pending->tag = number;
     }
 }
@@ -233,13 +233,13 @@ static void begin_session(struct sr_service *service, struct sr_call *call, char
 
 /* Propose the failure that is not counted yet, if any. False: consensus is busy, and no password
  * may be compared. */
-static bool flush_failure(struct sr_service *service)
+static bool flush_failure(struct sr_api *api)
 {
-    char *user = service->logins->uncounted;
+    char *user = api->logins->uncounted;
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
     change.failed_login = user;
-    if (user[0] != 0 && api_propose_auth_async(service, &change)) {
+    if (user[0] != 0 && api_propose_auth_async(api, &change)) {
         user[0] = 0;
     }
     return user[0] == 0;
@@ -247,103 +247,103 @@ static bool flush_failure(struct sr_service *service)
 
 /* Count the wrong password of @request, unless it is a repeat; then return false. flush_failure
  * must have succeeded. */
-static bool count_failure(struct sr_service *service,
+static bool count_failure(struct sr_api *api,
                           const Etcdserverpb__AuthenticateRequest *request, uint64_t since)
 {
     const char *user = request->name;
-    if (sr_passwords_is_repeated(service->context->passwords, user, since, request->password)) {
+    if (sr_passwords_is_repeated(api->env->passwords, user, since, request->password)) {
         return false;
     }
     /* A user with a longer name has no password. */
-    if (service_login_rules(service)->max_login_attempts > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
-        memcpy(service->logins->uncounted, user, strlen(user) + 1);
-        (void)flush_failure(service);
+    if (api_login_rules(api)->max_login_attempts > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
+        memcpy(api->logins->uncounted, user, strlen(user) + 1);
+        (void)flush_failure(api);
     }
     return true;
 }
 
 /* NULL: the user does not exist, or is locked out. */
-static const Strongroom__User *unlocked_user(struct sr_service *service, const char *name)
+static const Strongroom__User *unlocked_user(struct sr_api *api, const char *name)
 {
-    return sr_access_is_locked(service->access, name, sr_clock_wall_ms())
+    return sr_access_is_locked(api->access, name, sr_clock_wall_ms())
                ? NULL
-               : sr_access_user(service->access, name);
+               : sr_access_user(api->access, name);
 }
 
-static void deny_login(struct sr_service *service, struct sr_call *call, const char *user)
+static void deny_login(struct sr_api *api, struct sr_call *call, const char *user)
 {
-    unsigned left_out = 0;
-    bool exists = sr_access_user(service->access, user) != NULL;
-    if (sr_log_rate_allows(&service->denials, &left_out)) {
+    unsigned suppressed = 0;
+    bool exists = sr_access_user(api->access, user) != NULL;
+    if (sr_log_rate_allows(&api->denials, &suppressed)) {
         /* Who does not exist may be a password in the wrong field. */
         sr_log(SR_LOG_WARN, "audit", "login refused", "user=\"%s\" actor=\"%s\" not_logged=%u",
-               exists ? user : "", call->actor, left_out);
+               exists ? user : "", call->actor, suppressed);
     }
     sr_call_fail_api(call, SR_API_AUTHENTICATION_FAILED);
 }
 
 /* @since: of the user whose hash was checked, as another password may count by now. */
-static void on_checked(struct sr_service *service, struct sr_call *call, uint64_t since,
+static void on_checked(struct sr_api *api, struct sr_call *call, uint64_t since,
                        struct sr_result *result)
 {
     const Etcdserverpb__AuthenticateRequest *request =
-        (const Etcdserverpb__AuthenticateRequest *)service_unpack_again(service, call);
-    service_access_catch_up(service);
-    if (request == NULL || !flush_failure(service)) {
+        (const Etcdserverpb__AuthenticateRequest *)api_unpack_request(api, call);
+    api_access_refresh(api);
+    if (request == NULL || !flush_failure(api)) {
         sr_call_fail_api(call, SR_API_LOGINS_BUSY);
-    } else if (since == NO_USER || unlocked_user(service, request->name) == NULL) {
-        deny_login(service, call, request->name);
+    } else if (since == NO_USER || unlocked_user(api, request->name) == NULL) {
+        deny_login(api, call, request->name);
     } else if (result->error != SR_API_NONE) {
-        (void)count_failure(service, request, since);
-        deny_login(service, call, request->name);
+        (void)count_failure(api, request, since);
+        deny_login(api, call, request->name);
     } else {
-        remember(service->logins, request->name, since, request->password);
-        begin_session(service, call, request->name, since);
+        cache_login(api->logins, request->name, since, request->password);
+        start_session(api, call, request->name, since);
     }
     if (request != NULL) {
         sr_secret_wipe(request->password, strlen(request->password));
     }
-    sr_arena_reset(&service->arena);
+    sr_arena_reset(&api->arena);
 }
 
-void service_authenticate(struct sr_service *service, struct sr_call *call,
+void api_authenticate(struct sr_api *api, struct sr_call *call,
                           ProtobufCMessage *message)
 {
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)message;
     call->is_secret = true;
-    if (!service_is_caught_up(service, call)) {
+    if (!api_is_caught_up(api, call)) {
         return;
     }
-    if (!sr_access_auth_state(service->access)->enabled) {
-        sr_call_fail_api(call, service->context->login_rules.required ? SR_API_AUTH_PENDING
+    if (!sr_access_auth_state(api->access)->enabled) {
+        sr_call_fail_api(call, api->env->login_rules.required ? SR_API_AUTH_PENDING
                                                                       : SR_API_AUTH_NOT_ENABLED);
         return;
     }
-    if (!flush_failure(service)) {
+    if (!flush_failure(api)) {
         sr_secret_wipe(request->password, strlen(request->password));
         sr_call_fail_api(call, SR_API_LOGINS_BUSY);
         return;
     }
-    const Strongroom__User *user = unlocked_user(service, request->name);
-    struct remembered *known = user == NULL ? NULL : recall(service->logins, user);
-    if (known != NULL && !matches(service->logins, known, request->password)) {
-        if (count_failure(service, request, user->password_revision)) {
-            sr_secret_wipe(known, sizeof(*known));
+    const Strongroom__User *user = unlocked_user(api, request->name);
+    struct cached_login *cached = user == NULL ? NULL : lookup_cache(api->logins, user);
+    if (cached != NULL && !matches(api->logins, cached, request->password)) {
+        if (count_failure(api, request, user->password_revision)) {
+            sr_secret_wipe(cached, sizeof(*cached));
         }
         user = NULL;
     }
-    if (user == NULL || known == NULL) {
-        api_password_submit(service, call, request->name, request->password,
+    if (user == NULL || cached == NULL) {
+        api_password_submit(api, call, request->name, request->password,
                              user == NULL ? "" : user->hash, user == NULL ? NO_USER : user->password_revision,
                              on_checked);
-    } else if (known->number != 0 && !sr_access_has_failed(service->access, user->name) &&
-               is_token_fresh(service, known->number)) {
-        if (service_audit_admits(service, call, message, AUDITED)) {
-            reply_token(service, call, known->number);
+    } else if (cached->number != 0 && !sr_access_has_failed(api->access, user->name) &&
+               is_token_fresh(api, cached->number)) {
+        if (api_audit_admits(api, call, message, AUDITED)) {
+            reply_token(api, call, cached->number);
         }
     } else {
-        begin_session(service, call, request->name, user->password_revision);
+        start_session(api, call, request->name, user->password_revision);
     }
     sr_secret_wipe(request->password, strlen(request->password));
 }

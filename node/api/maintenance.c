@@ -9,49 +9,49 @@
 #include "node/cluster/defragment_queue.h"
 
 struct defragment_call {
-    struct service_stream stream;
+    struct api_stream stream;
     uint64_t number; /* of its request */
 };
 
-static void poll_result(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+static void poll_result(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     (void)now_ns;
     struct sr_call *call = stream->call;
     struct sr_err result;
-    if (!sr_defragment_result(service->context->defragment,
+    if (!sr_defragment_result(api->env->defragment,
                               sr_container(stream, struct defragment_call, stream)->number,
                               &result)) {
         return;
     }
-    service_stream_cancel(service, stream);
+    api_stream_cancel(api, stream);
     if (result.status == SR_OK) {
-        sr_call_reply(call, service_reply_buffer(service)); /* etcd's has no header either */
+        sr_call_reply(call, api_reply_buffer(api)); /* etcd's has no header either */
         return;
     }
     sr_err_prefix(&result, "strongroom: not defragmented");
     sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, result.text);
 }
 
-static void free_call(struct sr_service *service, struct service_stream *stream)
+static void free_call(struct sr_api *api, struct api_stream *stream)
 {
-    sr_defragment_leave(service->context->defragment);
+    sr_defragment_leave(api->env->defragment);
     sr_free(sr_container(stream, struct defragment_call, stream));
 }
 
-void service_defragment(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_defragment(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct service_stream_kind kind = {
-        .tick = poll_result, .free = free_call, .serves_always = true};
+    static const struct api_stream_kind kind = {
+        .tick = poll_result, .free = free_call, .ignores_node_state = true};
     (void)message;
     struct defragment_call *waiter = sr_zalloc(sizeof(*waiter));
     sr_log(SR_LOG_INFO, "service", "defragmentation requested", "by=\"%s\"", call->actor);
-    waiter->number = sr_defragment_request(service->context->defragment);
-    service_stream_begin(service, &waiter->stream, call, &kind);
+    waiter->number = sr_defragment_request(api->env->defragment);
+    api_stream_open(api, &waiter->stream, call, &kind);
 }
 
-void service_downgrade(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_downgrade(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    (void)service;
+    (void)api;
     (void)message;
     sr_call_fail_api(call, SR_API_NO_DOWNGRADE);
 }

@@ -22,53 +22,53 @@
 
 #define TRIES_MAX 5
 /* How long an applied change may take to settle before it is answered. */
-#define SETTLE_NS UINT64_C(2000000000)
+#define ROLE_WAIT_NS UINT64_C(2000000000)
 
-enum sr_api_error service_change_allowed(const struct sr_service *service,
-                                         const Strongroom__Membership *record)
+enum sr_api_error api_change_allowed(const struct sr_api *api,
+                                         const Strongroom__Membership *membership)
 {
-    if (record->epoch > 0) {
+    if (membership->epoch > 0) {
         return SR_API_NONE; /* the record was only made once all members knew what it is */
     }
-    const struct sr_service_context *context = service->context;
+    const struct sr_api_env *env = api->env;
     unsigned level =
-        context->feature_level == NULL ? SR_FEATURE_LEVEL : context->feature_level(context->arg);
-    return level < SR_FEATURE_LEVEL_CLUSTER ? SR_API_CLUSTER_LEVEL : SR_API_CLUSTER_UNKNOWN;
+        env->feature_level == NULL ? SR_FEATURE_LEVEL : env->feature_level(env->arg);
+    return level < SR_FEATURE_LEVEL_CLUSTER ? SR_API_CLUSTER_LEVEL : SR_API_MEMBERSHIP_UNKNOWN;
 }
 
-Strongroom__Membership *service_change_open(struct sr_service *service, struct sr_call *call)
+Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call)
 {
-    Strongroom__Membership *record = service_record(service);
-    enum sr_api_error error = service_change_allowed(service, record);
+    Strongroom__Membership *membership = api_membership(api);
+    enum sr_api_error error = api_change_allowed(api, membership);
     if (error != SR_API_NONE) {
-        strongroom__membership__free_unpacked(record, NULL);
+        strongroom__membership__free_unpacked(membership, NULL);
         sr_call_fail_api(call, error);
         return NULL;
     }
-    return record;
+    return membership;
 }
 
-void api_reject_after_catch_up(struct sr_service *service, struct sr_call *call,
+void api_reject_after_catch_up(struct sr_api *api, struct sr_call *call,
                            enum sr_api_error error)
 {
-    struct service_pending *pending =
-        service->is_current ? NULL : service_pending_add(service, call, API_PENDING_CATCH_UP);
+    struct api_pending *pending =
+        api->is_caught_up ? NULL : api_pending_add(api, call, API_PENDING_CATCH_UP);
     if (pending == NULL) {
-        sr_call_fail_api(call, service->is_current ? error : SR_API_TOO_MANY_REQUESTS);
+        sr_call_fail_api(call, api->is_caught_up ? error : SR_API_TOO_MANY_REQUESTS);
         return;
     }
-    pending->change.tries = service->tries;
-    api_read_index(service, pending);
+    pending->change.tries = api->tries;
+    api_read_index(api, pending);
 }
 
 #define ETCD_SERVICE "/etcdserverpb."
 
 /* etcd's error for a change that would cost the quorum. Its clients compare the text. */
-static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *record,
+static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *membership,
                                            const struct sr_member_progress *progress, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        const Strongroom__MemberInfo *member = service_record_find(record, progress[i].id);
+        const Strongroom__MemberInfo *member = api_membership_find(membership, progress[i].id);
         if (!progress[i].up && member != NULL && member->n_client_urls > 0) {
             return SR_API_UNHEALTHY; /* a member that has started is down */
         }
@@ -76,16 +76,16 @@ static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *record,
     return SR_API_NOT_ENOUGH_STARTED;
 }
 
-bool service_change_judge(struct sr_service *service, struct sr_call *call,
-                          const Strongroom__Membership *record, enum sr_rule_action action,
+bool api_change_validate(struct sr_api *api, struct sr_call *call,
+                          const Strongroom__Membership *membership, enum sr_rule_action action,
                           uint64_t target, const char *target_zone, bool forced)
 {
-    if (service->context->progress == NULL) {
+    if (api->env->progress == NULL) {
         return true;
     }
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    if (!service_progress(service, progress, &count)) {
+    if (!api_progress(api, progress, &count)) {
         if (!forced) {
             sr_call_fail_api(call, SR_API_UNHEALTHY);
         }
@@ -94,30 +94,30 @@ bool service_change_judge(struct sr_service *service, struct sr_call *call,
     /* The others may need the vote of a removed member, but a member that starts now does not know
      * it. With several such members there might never be a quorum again. */
     if ((action == SR_ACTION_REMOVE || action == SR_ACTION_DRAIN) && !forced &&
-        sr_removal_is_pending(record, progress, count)) {
+        sr_removal_is_pending(membership, progress, count)) {
         sr_call_fail_api(call, SR_API_MEMBER_LEAVING);
         return false;
     }
     struct sr_zone_member members[SR_MEMBERS_MAX];
-    sr_restart_lock_health(record, progress, count, target, members);
-    char sentence[SR_RULE_TEXT_MAX];
-    enum sr_rule rule = sr_rules_judge(members, record->n_members, action, target, target_zone,
-                                       service->context->zones_min, sentence);
+    sr_restart_lock_health(membership, progress, count, target, members);
+    char reason[SR_RULE_TEXT_MAX];
+    enum sr_rule rule = sr_rules_validate(members, membership->n_members, action, target, target_zone,
+                                       api->env->zone_failure_tolerance, reason);
     if (rule == SR_RULE_NONE) {
         return true;
     }
-    if (!forced && !service->is_current && action != SR_ACTION_DRAIN) {
-        api_reject_after_catch_up(service, call, SR_API_NONE); /* the record may be out of date */
+    if (!forced && !api->is_caught_up && action != SR_ACTION_DRAIN) {
+        api_reject_after_catch_up(api, call, SR_API_NONE); /* the record may be out of date */
         return false;
     }
     sr_log(SR_LOG_WARN, "audit", forced ? "rule overridden" : "change refused",
            "actor=\"%s\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"", call->actor,
-           sr_rule_action_name(action), target, sr_rule_name(rule), sentence);
+           sr_rule_action_name(action), target, sr_rule_name(rule), reason);
     if (rule == SR_RULE_QUORUM && strncmp(call->path, ETCD_SERVICE, strlen(ETCD_SERVICE)) == 0) {
-        sr_call_fail_api(call, etcd_quorum_error(record, progress, count));
+        sr_call_fail_api(call, etcd_quorum_error(membership, progress, count));
     } else if (!forced) {
         char text[SR_RULE_TEXT_MAX + 32];
-        (void)snprintf(text, sizeof(text), "strongroom: %s", sentence);
+        (void)snprintf(text, sizeof(text), "strongroom: %s", reason);
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
     }
     return forced;
@@ -143,38 +143,38 @@ static const char *name_of(const Strongroom__ClusterChange *change)
     }
 }
 
-void service_change(struct sr_service *service, struct sr_call *call,
-                    const Strongroom__Membership *record, Strongroom__ClusterChange *change,
-                    const struct service_change *how)
+void api_change(struct sr_api *api, struct sr_call *call,
+                    const Strongroom__Membership *membership, Strongroom__ClusterChange *change,
+                    const struct api_change *params)
 {
-    sr_check(how->finish != NULL && how->saved_result == NULL);
-    change->expected_epoch = record->epoch;
+    sr_check(params->finish != NULL && params->saved_result == NULL);
+    change->expected_epoch = membership->epoch;
     change->keep_leaving = change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE &&
-                           service_acts_at(service, SR_FEATURE_LEVEL_TRUST);
+                           api_has_feature_level(api, SR_FEATURE_LEVEL_TRUST);
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
     command.cluster = change;
-    struct service_pending *pending = service_propose(service, call, &command, SERVICE_CHANGE);
+    struct api_pending *pending = api_propose(api, call, &command, API_PENDING_CHANGE);
     if (pending == NULL) {
         return;
     }
-    pending->change = *how;
-    pending->change.tries = service->tries;
+    pending->change = *params;
+    pending->change.tries = api->tries;
     sr_log(SR_LOG_INFO, "audit", "change of the cluster",
            "actor=\"%s\" action=\"%s\" member=%016" PRIx64 " forced=%d epoch=%" PRIu64, call->actor,
-           name_of(change), how->member, change->forced, record->epoch);
+           name_of(change), params->member, change->forced, membership->epoch);
 }
 
 /* ---- Answers ---- */
 
-static void finish_change(struct sr_service *service, struct service_pending *pending,
+static void finish_change(struct sr_api *api, struct api_pending *pending,
                           const struct sr_result *result)
 {
-    struct service_change change = pending->change;
+    struct api_change change = pending->change;
     struct sr_call *call = pending->call;
     pending->change.saved_result = NULL;
-    service_pending_drop(service, pending);
-    change.finish(service, call, change.member, result);
+    api_pending_drop(api, pending);
+    change.finish(api, call, change.member, result);
     sr_result_free(change.saved_result);
 }
 
@@ -188,55 +188,55 @@ static struct sr_result *copy_result(struct sr_result *result)
     return copy;
 }
 
-static bool is_settled(const struct sr_service *service, const struct service_change *change)
+static bool has_taken_effect(const struct sr_api *api, const struct api_change *change)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    if (!service_progress(service, progress, &count)) {
+    if (!api_progress(api, progress, &count)) {
         return true; /* nobody knows, so waiting is of no use */
     }
-    const struct sr_member_progress *one = service_progress_find(progress, count, change->member);
+    const struct sr_member_progress *one = api_progress_find(progress, count, change->member);
     return (one == NULL ? SR_ROLE_NONE : one->role) == change->role;
 }
 
-void api_change_on_result(struct sr_service *service, struct service_pending *pending,
+void api_change_on_result(struct sr_api *api, struct api_pending *pending,
                              struct sr_result *result)
 {
-    sr_check(pending->kind == SERVICE_CHANGE);
-    struct service_change *change = &pending->change;
-    if (result->error == SR_API_CLUSTER_CHANGED && change->tries < TRIES_MAX) {
+    sr_check(pending->kind == API_PENDING_CHANGE);
+    struct api_change *change = &pending->change;
+    if (result->error == SR_API_MEMBERSHIP_CHANGED && change->tries < TRIES_MAX) {
         struct sr_call *call = pending->call;
         unsigned tries = change->tries + 1;
-        service_pending_drop(service, pending);
-        service_call_again(service, call, tries);
+        api_pending_drop(api, pending);
+        api_call_retry(api, call, tries);
     } else if (result->error != SR_API_NONE) {
-        service_pending_fail(service, pending, result->error);
-    } else if (!change->settles || is_settled(service, change)) {
-        finish_change(service, pending, result);
+        api_pending_fail(api, pending, result->error);
+    } else if (!change->waits_for_role || has_taken_effect(api, change)) {
+        finish_change(api, pending, result);
     } else {
         change->saved_result = copy_result(result);
-        change->reply_by_ns = sr_clock_monotonic_ns() + SETTLE_NS;
+        change->reply_by_ns = sr_clock_monotonic_ns() + ROLE_WAIT_NS;
         if (change->reply_by_ns > pending->expires_ns) {
             change->reply_by_ns = pending->expires_ns;
         }
-        sr_list_append(&service->settling, &pending->turn);
+        sr_list_append(&api->awaiting_role, &pending->poll);
     }
 }
 
-void service_changes_check(struct sr_service *service, uint64_t now_ns)
+void api_changes_check(struct sr_api *api, uint64_t now_ns)
 {
-    struct sr_list *at = service->settling.next;
-    while (at != &service->settling) {
-        struct service_pending *pending = sr_container(at, struct service_pending, turn);
+    struct sr_list *at = api->awaiting_role.next;
+    while (at != &api->awaiting_role) {
+        struct api_pending *pending = sr_container(at, struct api_pending, poll);
         at = at->next;
-        if (now_ns >= pending->change.reply_by_ns || is_settled(service, &pending->change)) {
-            finish_change(service, pending, pending->change.saved_result);
+        if (now_ns >= pending->change.reply_by_ns || has_taken_effect(api, &pending->change)) {
+            finish_change(api, pending, pending->change.saved_result);
         }
     }
 }
 
-void service_change_forget(struct service_pending *pending)
+void api_change_clear(struct api_pending *pending)
 {
     sr_result_free(pending->change.saved_result);
-    pending->change = (struct service_change){0};
+    pending->change = (struct api_change){0};
 }

@@ -11,7 +11,7 @@
 #include "proto/member.h"
 
 /* The message about a member, and what it points to. */
-struct listed {
+struct entry {
     Etcdserverpb__Member member;
     char peer_url[SR_URL_BYTES_MAX + 1];
     char *peer_urls[1];
@@ -19,7 +19,7 @@ struct listed {
 
 /* Clients see no name and no URLs of a place that no node has taken yet. */
 static void describe_member(const Strongroom__MemberInfo *from, bool is_learner,
-                            struct listed *to)
+                            struct entry *to)
 {
     etcdserverpb__member__init(&to->member);
     (void)snprintf(to->peer_url, sizeof(to->peer_url), "https://%s", from->peer_address);
@@ -35,49 +35,49 @@ static void describe_member(const Strongroom__MemberInfo *from, bool is_learner,
     }
 }
 
-static void reply_members(struct sr_service *service, struct sr_call *call)
+static void reply_members(struct sr_api *api, struct sr_call *call)
 {
-    struct listed listed[SR_MEMBERS_MAX];
+    struct entry entry[SR_MEMBERS_MAX];
     Etcdserverpb__Member *pointers[SR_MEMBERS_MAX];
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    bool has_progress = service_progress(service, progress, &count);
-    Strongroom__Membership *record = service_record(service);
-    sr_check(record->n_members <= SR_MEMBERS_MAX);
-    for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberInfo *member = record->members[i];
+    bool has_progress = api_progress(api, progress, &count);
+    Strongroom__Membership *membership = api_membership(api);
+    sr_check(membership->n_members <= SR_MEMBERS_MAX);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
         const struct sr_member_progress *one =
-            has_progress ? service_progress_find(progress, count, member->id) : NULL;
+            has_progress ? api_progress_find(progress, count, member->id) : NULL;
         bool is_voter = has_progress ? one != NULL && one->role == SR_ROLE_VOTER : member->voter;
-        describe_member(member, !is_voter, &listed[i]);
-        pointers[i] = &listed[i].member;
+        describe_member(member, !is_voter, &entry[i]);
+        pointers[i] = &entry[i].member;
     }
     Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
-    response.n_members = record->n_members;
+    response.n_members = membership->n_members;
     response.members = pointers;
-    service_reply(service, call, 0, &response.base);
-    strongroom__membership__free_unpacked(record, NULL);
+    api_reply(api, call, 0, &response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
 }
 
-void service_member_list(struct sr_service *service, struct sr_call *call,
+void api_member_list(struct sr_api *api, struct sr_call *call,
                          ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberListRequest *request = (Etcdserverpb__MemberListRequest *)message;
     if (!request->linearizable) {
-        reply_members(service, call);
+        reply_members(api, call);
         return;
     }
-    struct service_pending *pending = service_pending_add(service, call, SERVICE_MEMBERS);
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_MEMBERS);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
         return;
     }
-    api_read_index(service, pending);
+    api_read_index(api, pending);
 }
 
-void api_members_on_result(struct sr_service *service, struct service_pending *pending)
+void api_members_on_result(struct sr_api *api, struct api_pending *pending)
 {
     struct sr_call *call = pending->call;
-    service_pending_drop(service, pending);
-    reply_members(service, call);
+    api_pending_drop(api, pending);
+    reply_members(api, call);
 }

@@ -12,51 +12,51 @@
 
 static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *from)
 {
-    Strongroom__MemberInfo *record = sr_alloc(sizeof(*record));
-    strongroom__member_info__init(record);
-    record->id = from->id;
-    record->name = sr_strdup(from->name);
-    record->zone = sr_strdup(from->zone);
-    record->peer_address = sr_strdup(from->peer_url + sizeof("https://") - 1);
-    record->n_client_urls = from->client_url_count;
-    record->client_urls = sr_calloc(from->client_url_count, sizeof(char *));
+    Strongroom__MemberInfo *membership = sr_alloc(sizeof(*membership));
+    strongroom__member_info__init(membership);
+    membership->id = from->id;
+    membership->name = sr_strdup(from->name);
+    membership->zone = sr_strdup(from->zone);
+    membership->peer_address = sr_strdup(from->peer_url + sizeof("https://") - 1);
+    membership->n_client_urls = from->client_url_count;
+    membership->client_urls = sr_calloc(from->client_url_count, sizeof(char *));
     for (size_t i = 0; i < from->client_url_count; i++) {
-        record->client_urls[i] = sr_strdup(from->client_urls[i]);
+        membership->client_urls[i] = sr_strdup(from->client_urls[i]);
     }
-    record->voter = true;
-    record->feature_level = 1;
-    return record;
+    membership->voter = true;
+    membership->feature_level = 1;
+    return membership;
 }
 
-static void add_initial_members(const struct sr_service_context *context,
-                                Strongroom__Membership *record)
+static void add_initial_members(const struct sr_api_env *env,
+                                Strongroom__Membership *membership)
 {
-    sr_check(record->n_members == 0);
-    record->members = sr_calloc(context->member_count, sizeof(record->members[0]));
-    record->n_members = context->member_count;
-    for (size_t i = 0; i < context->member_count; i++) {
-        record->members[i] = initial_member(&context->members[i]);
+    sr_check(membership->n_members == 0);
+    membership->members = sr_calloc(env->member_count, sizeof(membership->members[0]));
+    membership->n_members = env->member_count;
+    for (size_t i = 0; i < env->member_count; i++) {
+        membership->members[i] = initial_member(&env->members[i]);
     }
 }
 
-Strongroom__Membership *service_record(const struct sr_service *service)
+Strongroom__Membership *api_membership(const struct sr_api *api)
 {
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
     /* It was unpacked when it was applied, so it can be unpacked now. */
-    sr_check(sr_store_membership(service->context->store, &record, &err) == SR_OK);
-    if (record->epoch == 0) {
-        add_initial_members(service->context, record);
+    sr_check(sr_store_membership(api->env->store, &membership, &err) == SR_OK);
+    if (membership->epoch == 0) {
+        add_initial_members(api->env, membership);
     }
-    return record;
+    return membership;
 }
 
-const Strongroom__MemberInfo *service_record_find(const Strongroom__Membership *record,
+const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *membership,
                                                     uint64_t id)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->id == id) {
-            return record->members[i];
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id == id) {
+            return membership->members[i];
         }
     }
     return NULL;
@@ -64,19 +64,19 @@ const Strongroom__MemberInfo *service_record_find(const Strongroom__Membership *
 
 /* ---- Progress ---- */
 
-bool service_progress(const struct sr_service *service, struct sr_member_progress *out,
+bool api_progress(const struct sr_api *api, struct sr_member_progress *out,
                       size_t *ret_count)
 {
-    const struct sr_service_context *context = service->context;
-    if (context->progress == NULL) {
+    const struct sr_api_env *env = api->env;
+    if (env->progress == NULL) {
         return false;
     }
     uint64_t age_ms = 0;
-    *ret_count = context->progress(context->arg, out, &age_ms);
+    *ret_count = env->progress(env->arg, out, &age_ms);
     return *ret_count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
 }
 
-const struct sr_member_progress *service_progress_find(const struct sr_member_progress *list,
+const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
                                                        size_t count, uint64_t id)
 {
     for (size_t i = 0; i < count; i++) {
@@ -87,23 +87,23 @@ const struct sr_member_progress *service_progress_find(const struct sr_member_pr
     return NULL;
 }
 
-bool service_zone_members(const struct sr_service *service, const Strongroom__Membership *record,
+bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *membership,
                           struct sr_zone_member out[SR_MEMBERS_MAX])
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    if (!service_progress(service, progress, &count)) {
+    if (!api_progress(api, progress, &count)) {
         return false;
     }
-    sr_restart_lock_health(record, progress, count, 0, out);
+    sr_restart_lock_health(membership, progress, count, 0, out);
     return true;
 }
 
 /* A joining member has no role at first, then is a learner, and then a voter. It counts as a
  * learner from the start, so that it does not stop serving after it has begun. */
-void service_members_view_tick(struct sr_service *service)
+void api_members_view_tick(struct sr_api *api)
 {
     struct sr_consensus_info info;
-    sr_consensus_info(service->context->consensus, &info);
-    service->is_learner = info.role != SR_ROLE_VOTER;
+    sr_consensus_info(api->env->consensus, &info);
+    api->is_learner = info.role != SR_ROLE_VOTER;
 }

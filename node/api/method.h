@@ -11,7 +11,7 @@
  * nodes whose state was found to differ. A learner also serves serializable Ranges. */
 enum { ON_LEARNER = 1, ON_QUARANTINED = 2, ON_ANY = ON_LEARNER | ON_QUARANTINED };
 /* Only for administrators (administrator.c). But all clients may ask which alarms there are. */
-enum { GUARDED = 4 };
+enum { ADMIN_ONLY = 4 };
 /* The call goes on, and its client may send several messages (streams.c). */
 enum { STREAM = 8 };
 /* Also for clients that have not logged in (access.c). All others need a user as soon as
@@ -23,31 +23,31 @@ enum { ROOT = 32 };
 /* For what makes no command, since commands have their entries in the audit log anyway (audit.c).
  * AUDITED: it runs once its entry is committed. NOTED: its entry is proposed, but it runs at once,
  * as it must work without a majority. */
-enum { AUDITED = 256, NOTED = 512 };
+enum { AUDITED = 256, AUDITED_ASYNC = 512 };
 
-struct service_method {
+struct api_method {
     const char *path;
     const ProtobufCMessageDescriptor *request;
-    void (*run)(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
-    unsigned also; /* ON_LEARNER, ON_QUARANTINED, GUARDED, STREAM, OPEN, ROOT */
+    void (*handle)(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+    unsigned flags; /* ON_LEARNER, ON_QUARANTINED, GUARDED, STREAM, OPEN, ROOT */
 };
 
 /* api.c: the row of @path. NULL: there is none. */
-const struct service_method *service_method_of(const char *path);
+const struct api_method *api_method_of(const char *path);
 
 /* methods.c: answer a call whose path is not in the table. */
-void service_fail_unknown(struct sr_call *call);
+void api_fail_unknown(struct sr_call *call);
 
 /* refusal.c */
 /* Why this node does not serve @method now, or not with this certificate. SR_API_NONE: it does. */
-enum sr_api_error api_check_admission(struct sr_service *service, const struct sr_call *call,
-                                  const struct service_method *method,
+enum sr_api_error api_check_admission(struct sr_api *api, const struct sr_call *call,
+                                  const struct api_method *method,
                                   const ProtobufCMessage *message);
 /* Why the user of @call may not call @method, as far as this node knows. */
-enum sr_api_error api_authorize(struct sr_service *service, const struct sr_call *call,
-                                         const struct service_method *method,
+enum sr_api_error api_authorize(struct sr_api *api, const struct sr_call *call,
+                                         const struct api_method *method,
                                          const ProtobufCMessage *message);
 /* Why the client of a running GUARDED call may no longer make it. */
-enum sr_api_error api_reauthorize(struct sr_service *service, const struct sr_call *call);
+enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call);
 
 #endif

@@ -14,7 +14,7 @@ struct observer {
     struct api_subrequest subrequest;
     struct sr_buf prefix;
     struct sr_buf unsent; /* an answer that the client does not take yet */
-    bool goes_on;         /* Observe */
+    bool is_stream;         /* Observe */
     bool has_leader;      /* it watches his key, or else for any key */
 };
 
@@ -31,7 +31,7 @@ static void free_message(void *message)
 static void find_leader(struct api_subrequest *subrequest);
 
 /* Send what waits, if the client takes it. */
-static bool send_unsent(struct api_subrequest *subrequest)
+static bool flush_unsent(struct api_subrequest *subrequest)
 {
     struct observer *observer = observer_of(subrequest);
     subrequest->wants_tick =
@@ -46,12 +46,12 @@ static void send_leader(struct observer *observer, int64_t revision, Mvccpb__Key
     response.kv = leader;
     sr_buf_clear(&observer->unsent);
     sr_buf_trim(&observer->unsent);
-    service_pack(observer->subrequest.service, &observer->unsent, revision, &response.base);
-    (void)send_unsent(&observer->subrequest);
+    api_pack(observer->subrequest.api, &observer->unsent, revision, &response.base);
+    (void)flush_unsent(&observer->subrequest);
 }
 
 /* Take the events of @message. True: somebody else leads now. */
-static bool take_events(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message)
+static bool on_events(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message)
 {
     struct observer *observer = observer_of(subrequest);
     for (size_t i = 0; i < message->n_events; i++) {
@@ -64,16 +64,16 @@ static bool take_events(struct api_subrequest *subrequest, const Etcdserverpb__W
     return false;
 }
 
-static void watched(struct api_subrequest *subrequest)
+static void on_watch_response(struct api_subrequest *subrequest)
 {
-    static const struct service_watch_reader reader = {
-        .is_ready = send_unsent, .take = take_events, .then = find_leader};
-    service_queue_read_watch(subrequest, &reader);
+    static const struct api_watch_reader reader = {
+        .is_ready = flush_unsent, .on_events = on_events, .then = find_leader};
+    api_queue_read_watch(subrequest, &reader);
 }
 
 /* ---- Who leads ---- */
 
-static void take_leader(struct api_subrequest *subrequest)
+static void on_leader_read(struct api_subrequest *subrequest)
 {
     struct observer *observer = observer_of(subrequest);
     Etcdserverpb__RangeResponse *found =
@@ -84,16 +84,16 @@ static void take_leader(struct api_subrequest *subrequest)
     V3electionpb__LeaderResponse response = V3ELECTIONPB__LEADER_RESPONSE__INIT;
     int64_t revision = found->header->revision;
     observer->has_leader = found->n_kvs == 1;
-    if (observer->goes_on) {
+    if (observer->is_stream) {
         struct sr_buf end = {0};
-        Etcdserverpb__RangeRequest all = service_queue_range(
+        Etcdserverpb__RangeRequest all = api_queue_range(
             &observer->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
         if (observer->has_leader) {
             send_leader(observer, revision, found->kvs[0]);
             all.key = found->kvs[0]->key;
             all.range_end = (ProtobufCBinaryData){0};
         }
-        service_queue_watch(subrequest, all.key, all.range_end, revision + 1, watched);
+        api_queue_watch(subrequest, all.key, all.range_end, revision + 1, on_watch_response);
         sr_buf_close(&end);
     } else if (observer->has_leader) {
         response.kv = found->kvs[0];
@@ -107,9 +107,9 @@ static void take_leader(struct api_subrequest *subrequest)
 static void find_leader(struct api_subrequest *subrequest)
 {
     struct sr_buf end = {0};
-    Etcdserverpb__RangeRequest request = service_queue_range(
+    Etcdserverpb__RangeRequest request = api_queue_range(
         &observer_of(subrequest)->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
-    api_subrequest_send(subrequest, "/etcdserverpb.KV/Range", &request.base, take_leader);
+    api_subrequest_send(subrequest, "/etcdserverpb.KV/Range", &request.base, on_leader_read);
     sr_buf_close(&end);
 }
 
@@ -119,23 +119,23 @@ static void close_observer(struct api_subrequest *subrequest)
     sr_buf_close(&observer_of(subrequest)->unsent);
 }
 
-static void begin(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message,
-                  bool goes_on)
+static void start_observer(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message,
+                  bool is_stream)
 {
     struct observer *observer = sr_zalloc(sizeof(*observer));
-    service_queue_prefix(&observer->prefix, ((V3electionpb__LeaderRequest *)message)->name);
-    observer->goes_on = goes_on;
+    api_queue_prefix(&observer->prefix, ((V3electionpb__LeaderRequest *)message)->name);
+    observer->is_stream = is_stream;
     observer->subrequest.close = close_observer;
-    observer->subrequest.is_short_lived = !goes_on;
-    api_subrequest_start(service, &observer->subrequest, call, find_leader);
+    observer->subrequest.is_short_lived = !is_stream;
+    api_subrequest_start(api, &observer->subrequest, call, find_leader);
 }
 
-void service_leader(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_leader(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    begin(service, call, message, false);
+    start_observer(api, call, message, false);
 }
 
-void service_observe(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_observe(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    begin(service, call, message, true);
+    start_observer(api, call, message, true);
 }

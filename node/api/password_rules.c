@@ -72,17 +72,17 @@ static unsigned count_classes(const char *text)
 
 static char letter_of(char character)
 {
-    static const char looks[] = "0o1i3e4a5s7t@a$s!i|l";
-    for (size_t i = 0; i + 1 < sizeof(looks); i += 2) {
-        if (character == looks[i]) {
-            return looks[i + 1];
+    static const char substitutions[] = "0o1i3e4a5s7t@a$s!i|l";
+    for (size_t i = 0; i + 1 < sizeof(substitutions); i += 2) {
+        if (character == substitutions[i]) {
+            return substitutions[i + 1];
         }
     }
     return (char)tolower((unsigned char)character);
 }
 
 /* Drop everything behind the last letter, then read digits and signs as letters. */
-static void reduce(const char *text, char out[SR_PASSWORD_BYTES_MAX + 1])
+static void normalize(const char *text, char out[SR_PASSWORD_BYTES_MAX + 1])
 {
     size_t size = strnlen(text, SR_PASSWORD_BYTES_MAX);
     while (size > 0 && !isalpha((unsigned char)text[size - 1]) &&
@@ -97,19 +97,19 @@ static void reduce(const char *text, char out[SR_PASSWORD_BYTES_MAX + 1])
 
 static bool is_common(const char *user, const char *password)
 {
-    char reduced[SR_PASSWORD_BYTES_MAX + 1];
+    char normalized[SR_PASSWORD_BYTES_MAX + 1];
     char name[SR_PASSWORD_BYTES_MAX + 1];
-    reduce(password, reduced);
-    reduce(user, name);
-    bool common = strcmp(reduced, name) == 0;
+    normalize(password, normalized);
+    normalize(user, name);
+    bool common = strcmp(normalized, name) == 0;
     for (size_t i = 0; i < COMMON_COUNT; i++) {
-        common = common || strcmp(reduced, common_passwords[i]) == 0;
+        common = common || strcmp(normalized, common_passwords[i]) == 0;
     }
-    sr_secret_wipe(reduced, sizeof(reduced));
+    sr_secret_wipe(normalized, sizeof(normalized));
     return common;
 }
 
-bool sr_password_is_good(const Strongroom__LoginPolicy *rules, const char *user,
+bool sr_password_validate(const Strongroom__LoginPolicy *rules, const char *user,
                          const char *password, char text[SR_PASSWORD_TEXT_MAX])
 {
     if (strlen(password) > SR_PASSWORD_BYTES_MAX) {

@@ -16,7 +16,7 @@ Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config);
 #define SR_PASSWORD_TEXT_MAX 160
 
 /* Whether @user may have @password. If not, @text says what is wrong with it, for people. */
-bool sr_password_is_good(const Strongroom__LoginPolicy *rules, const char *user,
+bool sr_password_validate(const Strongroom__LoginPolicy *rules, const char *user,
                          const char *password, char text[SR_PASSWORD_TEXT_MAX]);
 
 #endif

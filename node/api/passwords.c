@@ -32,13 +32,13 @@
 
 #define THREADS           2
 /* Of what may wait, one certificate gets a quarter. So do all clients without one, together. */
-#define WAITING_OF_ONE_MAX (SR_PASSWORDS_WAITING_MAX / 4)
+#define WAITING_PER_ACTOR_MAX (SR_PASSWORDS_WAITING_MAX / 4)
 
 struct task {
     struct sr_list all;
     struct sr_password_call call;
     char actor[SR_ACTOR_BYTES_MAX + 1];
-    bool checks;
+    bool is_check;
     char hash[ENCODED_MAX]; /* to check */
     char *password;         /* in secret memory */
     size_t password_size;
@@ -58,9 +58,9 @@ struct sr_passwords {
     pthread_cond_t changed;
     struct sr_list waiting;
     size_t waiting_count;
-    bool stops;
+    bool stopping;
     struct wrong_passwords *wrong;
-    char nobody[ENCODED_MAX]; /* the hash of a password that nobody has; never changes */
+    char dummy_hash[ENCODED_MAX]; /* the hash of a password that nobody has; never changes */
 };
 
 /* ---- Hashes ---- */
@@ -95,11 +95,11 @@ static bool check_bcrypt(const char *password, const char *hash)
 {
     struct crypt_data *data = sr_zalloc(sizeof(*data));
     const char *found = crypt_r(password, hash, data);
-    bool good = found != NULL && strlen(found) == strlen(hash) &&
+    bool matches = found != NULL && strlen(found) == strlen(hash) &&
                 CRYPTO_memcmp(found, hash, strlen(hash)) == 0;
     sr_secret_wipe(data, sizeof(*data));
     sr_free(data);
-    return good;
+    return matches;
 }
 
 static bool check_password(const struct sr_passwords *passwords, const struct task *task)
@@ -108,9 +108,9 @@ static bool check_password(const struct sr_passwords *passwords, const struct ta
         return check_bcrypt(task->password, task->hash);
     }
     bool is_known = is_argon2(task->hash);
-    bool good = argon2id_verify(is_known ? task->hash : passwords->nobody, task->password,
+    bool matches = argon2id_verify(is_known ? task->hash : passwords->dummy_hash, task->password,
                                 task->password_size) == ARGON2_OK;
-    return is_known && good;
+    return is_known && matches;
 }
 
 /* ---- Jobs ---- */
@@ -128,7 +128,7 @@ static void run_task(const struct sr_passwords *passwords, const struct task *ta
     sr_check(mailbox != NULL);
     result->sequence = task->call.sequence;
     result->is_local = true;
-    if (task->checks) {
+    if (task->is_check) {
         result->error = check_password(passwords, task) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
     } else {
         char hash[ENCODED_MAX];
@@ -142,10 +142,10 @@ static struct task *next_task(struct sr_passwords *passwords)
 {
     struct task *task = NULL;
     pthread_mutex_lock(&passwords->mutex);
-    while (!passwords->stops && sr_list_is_empty(&passwords->waiting)) {
+    while (!passwords->stopping && sr_list_is_empty(&passwords->waiting)) {
         pthread_cond_wait(&passwords->changed, &passwords->mutex);
     }
-    if (!passwords->stops) {
+    if (!passwords->stopping) {
         task = sr_container(passwords->waiting.next, struct task, all);
         sr_list_remove(&task->all);
         passwords->waiting_count--;
@@ -171,7 +171,7 @@ struct sr_passwords *sr_passwords_new(const struct sr_origins *origins)
     uint8_t random[HASH_BYTES + SALT_BYTES];
     passwords->origins = origins;
     sr_random_bytes(random, sizeof(random));
-    hash_password((const char *)random, HASH_BYTES, random + HASH_BYTES, passwords->nobody);
+    hash_password((const char *)random, HASH_BYTES, random + HASH_BYTES, passwords->dummy_hash);
     passwords->wrong = sr_secret_alloc(sizeof(*passwords->wrong));
     sr_random_bytes(passwords->wrong->key, sizeof(passwords->wrong->key));
     sr_list_init(&passwords->waiting);
@@ -189,7 +189,7 @@ void sr_passwords_free(struct sr_passwords *passwords)
         return;
     }
     pthread_mutex_lock(&passwords->mutex);
-    passwords->stops = true;
+    passwords->stopping = true;
     pthread_cond_broadcast(&passwords->changed);
     pthread_mutex_unlock(&passwords->mutex);
     for (size_t i = 0; i < THREADS; i++) {
@@ -211,11 +211,11 @@ void sr_passwords_free(struct sr_passwords *passwords)
 /* The caller has the mutex. */
 static bool has_space(struct sr_passwords *passwords, const char *actor)
 {
-    size_t of_one = 0;
+    size_t actor_count = 0;
     for (struct sr_list *at = passwords->waiting.next; at != &passwords->waiting; at = at->next) {
-        of_one += strcmp(sr_container(at, struct task, all)->actor, actor) == 0;
+        actor_count += strcmp(sr_container(at, struct task, all)->actor, actor) == 0;
     }
-    return passwords->waiting_count < SR_PASSWORDS_WAITING_MAX && of_one < WAITING_OF_ONE_MAX;
+    return passwords->waiting_count < SR_PASSWORDS_WAITING_MAX && actor_count < WAITING_PER_ACTOR_MAX;
 }
 
 static bool add_task(struct sr_passwords *passwords, const struct sr_password_call *call,
@@ -226,23 +226,23 @@ static bool add_task(struct sr_passwords *passwords, const struct sr_password_ca
     task->call = *call;
     task->call.actor = NULL;
     (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
-    task->checks = hash != NULL;
+    task->is_check = hash != NULL;
     (void)snprintf(task->hash, sizeof(task->hash), "%s", hash == NULL ? "" : hash);
     task->password_size = strlen(password);
     task->password = sr_secret_alloc(task->password_size + 1);
     memcpy(task->password, password, task->password_size);
     pthread_mutex_lock(&passwords->mutex);
-    bool taken = has_space(passwords, task->actor);
-    if (taken) {
+    bool accepted = has_space(passwords, task->actor);
+    if (accepted) {
         sr_list_append(&passwords->waiting, &task->all);
         passwords->waiting_count++;
         pthread_cond_signal(&passwords->changed);
     }
     pthread_mutex_unlock(&passwords->mutex);
-    if (!taken) {
+    if (!accepted) {
         task_free(task);
     }
-    return taken;
+    return accepted;
 }
 
 bool sr_passwords_hash(struct sr_passwords *passwords, const struct sr_password_call *call,

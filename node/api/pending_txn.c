@@ -35,24 +35,24 @@ static const Etcdserverpb__TxnRequest *unpack_delete(struct sr_arena *arena,
 
 /* Propose a transaction that was not too heavy. Its request lives in the slot's arena, so that
  * moves out before the slot is freed. */
-void service_propose_weighed(struct sr_service *service, struct service_pending *pending)
+void service_propose_weighed(struct sr_api *api, struct api_pending *pending)
 {
     struct sr_call *call = pending->call;
     const Etcdserverpb__TxnRequest *request = pending->txn;
     struct sr_arena arena = pending->arena;
     sr_arena_init(&pending->arena, 0);
-    service_pending_drop(service, pending);
+    api_pending_drop(api, pending);
     if (is_delete(call)) {
-        service_propose_delete(service, call, request->success[0]->request_delete_range);
+        service_propose_delete(api, call, request->success[0]->request_delete_range);
     } else {
-        service_propose_txn(service, call, request);
+        api_propose_txn(api, call, request);
     }
     sr_arena_close(&arena);
 }
 
 /* Unpack the request of a transaction again. To keep it while the call waits could take much more
  * memory than its bytes, and many calls may wait. False: memory is short. */
-bool service_unpack_txn(struct service_pending *pending)
+bool service_unpack_txn(struct api_pending *pending)
 {
     struct sr_bytes message = pending->call->message;
     sr_arena_init(&pending->arena, SR_UNPACK_BYTES_MAX);

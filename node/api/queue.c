@@ -38,21 +38,21 @@ static void free_message(void *message)
 
 /* ---- Requests ---- */
 
-void service_queue_prefix(struct sr_buf *prefix, ProtobufCBinaryData name)
+void api_queue_prefix(struct sr_buf *prefix, ProtobufCBinaryData name)
 {
     sr_buf_append(prefix, name.data, name.len);
     sr_buf_append_u8(prefix, '/');
 }
 
-Etcdserverpb__RangeRequest service_queue_range(const struct sr_buf *prefix, struct sr_buf *end,
+Etcdserverpb__RangeRequest api_queue_range(const struct sr_buf *prefix, struct sr_buf *end,
                                                Etcdserverpb__RangeRequest__SortOrder order)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     sr_buf_clear(end);
     sr_buf_append(end, prefix->data, prefix->size - 1);
     sr_buf_append_u8(end, '/' + 1);
-    request.key = service_data(prefix);
-    request.range_end = service_data(end);
+    request.key = api_binary_data(prefix);
+    request.range_end = api_binary_data(end);
     request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
     request.sort_order = order;
     request.limit = 1;
@@ -60,11 +60,11 @@ Etcdserverpb__RangeRequest service_queue_range(const struct sr_buf *prefix, stru
 }
 
 /* Add the condition that the create or mod revision of @key is @revision. */
-static void require(struct service_guarded *guarded, ProtobufCBinaryData key,
+static void require(struct api_conditional_txn *conditional, ProtobufCBinaryData key,
                     Etcdserverpb__Compare__CompareTarget target, int64_t revision)
 {
-    Etcdserverpb__Compare *compare = &guarded->conditions[guarded->txn.n_compare];
-    guarded->compares[guarded->txn.n_compare++] = compare;
+    Etcdserverpb__Compare *compare = &conditional->conditions[conditional->txn.n_compare];
+    conditional->compares[conditional->txn.n_compare++] = compare;
     etcdserverpb__compare__init(compare);
     compare->key = key;
     compare->target = target;
@@ -77,18 +77,18 @@ static void require(struct service_guarded *guarded, ProtobufCBinaryData key,
     }
 }
 
-void service_guard(struct service_guarded *guarded, ProtobufCBinaryData key, int64_t revision,
+void api_conditional_txn_init(struct api_conditional_txn *conditional, ProtobufCBinaryData key, int64_t revision,
                    Etcdserverpb__RequestOp *then)
 {
-    etcdserverpb__txn_request__init(&guarded->txn);
-    require(guarded, key, CREATED, revision);
-    guarded->then[0] = then;
-    guarded->txn.compare = guarded->compares;
-    guarded->txn.success = guarded->then;
-    guarded->txn.n_success = 1;
+    etcdserverpb__txn_request__init(&conditional->txn);
+    require(conditional, key, CREATED, revision);
+    conditional->then[0] = then;
+    conditional->txn.compare = conditional->compares;
+    conditional->txn.success = conditional->then;
+    conditional->txn.n_success = 1;
 }
 
-void service_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
+void api_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
                          ProtobufCBinaryData range_end, int64_t revision, api_subrequest_step *step)
 {
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
@@ -103,7 +103,7 @@ void service_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData 
 
 /* ---- Leaving ---- */
 
-static void left(struct api_subrequest *subrequest)
+static void on_removed(struct api_subrequest *subrequest)
 {
     api_subrequest_free(subrequest); /* if it did not work, the lease will end it */
 }
@@ -112,16 +112,16 @@ static void left(struct api_subrequest *subrequest)
  * not know whether the lock was granted with it, so it also requires that the key still waits. */
 static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
 {
-    struct service_guarded guarded;
+    struct api_conditional_txn conditional;
     Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    request.key = service_data(&waiter->key);
+    request.key = api_binary_data(&waiter->key);
     op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     op.request_delete_range = &request;
-    service_guard(&guarded, request.key, waiter->revision, &op);
-    require(&guarded, request.key, MODIFIED, waiter->claim);
-    if (!waiter->is_new && waiter->ahead.size > 0) {
-        require(&guarded, service_data(&waiter->ahead), CREATED, waiter->ahead_revision);
+    api_conditional_txn_init(&conditional, request.key, waiter->revision, &op);
+    require(&conditional, request.key, MODIFIED, waiter->mod_revision);
+    if (!waiter->is_new && waiter->predecessor.size > 0) {
+        require(&conditional, api_binary_data(&waiter->predecessor), CREATED, waiter->predecessor_revision);
     }
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -129,28 +129,28 @@ static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
     get.keys_only = 1;
     get_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     get_op.request_range = &get;
-    guarded.otherwise[0] = &get_op;
-    guarded.txn.failure = guarded.otherwise;
-    guarded.txn.n_failure = 1;
-    api_subrequest_send(&waiter->subrequest, TXN, &guarded.txn.base, step);
+    conditional.otherwise[0] = &get_op;
+    conditional.txn.failure = conditional.otherwise;
+    conditional.txn.n_failure = 1;
+    api_subrequest_send(&waiter->subrequest, TXN, &conditional.txn.base, step);
 }
 
 /* The client is gone: remove its key from the queue. */
-static void leave(struct api_subrequest *subrequest)
+static void on_client_gone(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
-    if (!waiter->is_new && waiter->ahead.size == 0) {
+    if (!waiter->is_new && waiter->predecessor.size == 0) {
         api_subrequest_free(subrequest);
         return;
     }
     api_subrequest_cancel(subrequest);
     subrequest->run_to_completion = true;
-    remove_key(waiter, left);
+    remove_key(waiter, on_removed);
 }
 
 /* ---- Releasing ---- */
 
-static void released(struct api_subrequest *subrequest)
+static void on_released(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__TxnResponse *response =
@@ -158,18 +158,18 @@ static void released(struct api_subrequest *subrequest)
     if (response == NULL) {
         return;
     }
-    const Etcdserverpb__RangeResponse *kept =
+    const Etcdserverpb__RangeResponse *current =
         response->succeeded ? NULL : response->responses[0]->response_range;
-    if (kept != NULL && kept->n_kvs == 1 && kept->kvs[0]->create_revision == waiter->revision) {
+    if (current != NULL && current->n_kvs == 1 && current->kvs[0]->create_revision == waiter->revision) {
         /* Only the client knows whether it still wants the release. */
         api_subrequest_fail_api(subrequest, SR_API_LOCK_KEY_CHANGED);
     } else {
-        waiter->served(waiter, response->header->revision);
+        waiter->on_done(waiter, response->header->revision);
     }
     free_message(response);
 }
 
-static void found_key(struct api_subrequest *subrequest)
+static void on_key_read(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__RangeResponse *response =
@@ -177,31 +177,31 @@ static void found_key(struct api_subrequest *subrequest)
     if (response == NULL) {
         return;
     }
-    if (waiter->revision == SERVICE_ANY_REVISION) {
+    if (waiter->revision == API_ANY_REVISION) {
         waiter->revision = response->n_kvs == 1 ? response->kvs[0]->create_revision : 0;
     }
-    waiter->claim = response->n_kvs == 1 ? response->kvs[0]->mod_revision : 0;
+    waiter->mod_revision = response->n_kvs == 1 ? response->kvs[0]->mod_revision : 0;
     free_message(response);
-    remove_key(waiter, released);
+    remove_key(waiter, on_released);
 }
 
-void service_queue_release(struct api_subrequest *subrequest)
+void api_queue_release(struct api_subrequest *subrequest)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = service_data(&waiter_of(subrequest)->key);
+    request.key = api_binary_data(&waiter_of(subrequest)->key);
     request.keys_only = 1;
-    api_subrequest_send(subrequest, RANGE, &request.base, found_key);
+    api_subrequest_send(subrequest, RANGE, &request.base, on_key_read);
 }
 
 /* ---- Waiting ---- */
 
 static void find_predecessor(struct api_subrequest *subrequest);
 
-void service_queue_read_watch(struct api_subrequest *subrequest,
-                              const struct service_watch_reader *reader)
+void api_queue_read_watch(struct api_subrequest *subrequest,
+                              const struct api_watch_reader *reader)
 {
-    bool is_over = false;
-    while (!is_over && (reader->is_ready == NULL || reader->is_ready(subrequest))) {
+    bool is_done = false;
+    while (!is_done && (reader->is_ready == NULL || reader->is_ready(subrequest))) {
         Etcdserverpb__WatchResponse *message =
             api_subrequest_next_message(subrequest, &etcdserverpb__watch_response__descriptor);
         if (message == NULL) {
@@ -212,10 +212,10 @@ void service_queue_read_watch(struct api_subrequest *subrequest,
             free_message(message);
             return;
         }
-        is_over = reader->take(subrequest, message) || message->canceled;
+        is_done = reader->on_events(subrequest, message) || message->canceled;
         free_message(message);
     }
-    if (is_over) {
+    if (is_done) {
         api_subrequest_cancel(subrequest);
         reader->then(subrequest);
     } else if (!subrequest->in_flight) {
@@ -234,14 +234,14 @@ static bool has_delete(struct api_subrequest *subrequest, const Etcdserverpb__Wa
     return false;
 }
 
-static void watched(struct api_subrequest *subrequest)
+static void on_watch_response(struct api_subrequest *subrequest)
 {
-    static const struct service_watch_reader reader = {.take = has_delete,
+    static const struct api_watch_reader reader = {.on_events = has_delete,
                                                        .then = find_predecessor};
-    service_queue_read_watch(subrequest, &reader);
+    api_queue_read_watch(subrequest, &reader);
 }
 
-static void found_another(struct api_subrequest *subrequest)
+static void on_predecessor_read(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__RangeResponse *response =
@@ -249,18 +249,18 @@ static void found_another(struct api_subrequest *subrequest)
     if (response == NULL) {
         return;
     }
-    sr_buf_clear(&waiter->ahead);
+    sr_buf_clear(&waiter->predecessor);
     if (response->n_kvs == 0 || response->kvs[0]->create_revision != waiter->revision) {
         waiter->is_new = false;
         api_subrequest_fail(subrequest, waiter->expired_text);
     } else if (response->n_kvs == 1) {
-        waiter->served(waiter, response->header->revision);
+        waiter->on_done(waiter, response->header->revision);
     } else {
-        const Mvccpb__KeyValue *ahead = response->kvs[1];
-        sr_buf_append(&waiter->ahead, ahead->key.data, ahead->key.len);
-        waiter->ahead_revision = ahead->create_revision;
-        service_queue_watch(subrequest, ahead->key, (ProtobufCBinaryData){0},
-                            response->header->revision + 1, watched);
+        const Mvccpb__KeyValue *predecessor = response->kvs[1];
+        sr_buf_append(&waiter->predecessor, predecessor->key.data, predecessor->key.len);
+        waiter->predecessor_revision = predecessor->create_revision;
+        api_queue_watch(subrequest, predecessor->key, (ProtobufCBinaryData){0},
+                            response->header->revision + 1, on_watch_response);
     }
     free_message(response);
 }
@@ -271,17 +271,17 @@ static void find_predecessor(struct api_subrequest *subrequest)
     struct api_waiter *waiter = waiter_of(subrequest);
     struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request =
-        service_queue_range(&waiter->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
+        api_queue_range(&waiter->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
     request.max_create_revision = waiter->revision;
     request.limit = 2;
     request.keys_only = 1;
-    api_subrequest_send(subrequest, RANGE, &request.base, found_another);
+    api_subrequest_send(subrequest, RANGE, &request.base, on_predecessor_read);
     sr_buf_close(&end);
 }
 
 /* ---- Entering ---- */
 
-static void entered(struct api_subrequest *subrequest)
+static void on_enqueued(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__TxnResponse *response =
@@ -290,23 +290,23 @@ static void entered(struct api_subrequest *subrequest)
         return;
     }
     waiter->is_new = response->succeeded;
-    waiter->claim = response->header->revision;
+    waiter->mod_revision = response->header->revision;
     waiter->revision = response->succeeded
-                          ? waiter->claim
+                          ? waiter->mod_revision
                           : response->responses[0]->response_range->kvs[0]->create_revision;
     free_message(response);
     subrequest->run_to_completion = false;
     if (subrequest->has_client) {
         find_predecessor(subrequest);
     } else {
-        leave(subrequest);
+        on_client_gone(subrequest);
     }
 }
 
-static void enter(struct api_subrequest *subrequest)
+static void enqueue(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
-    struct service_guarded guarded;
+    struct api_conditional_txn conditional;
     Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
@@ -316,27 +316,27 @@ static void enter(struct api_subrequest *subrequest)
     int size = snprintf(lease, sizeof(lease), "%s%" PRIx64, waiter->lease < 0 ? "-" : "", number);
     sr_buf_append(&waiter->key, waiter->prefix.data, waiter->prefix.size);
     sr_buf_append(&waiter->key, lease, (size_t)size);
-    put.key = get.key = service_data(&waiter->key);
-    put.value = service_data(&waiter->value);
+    put.key = get.key = api_binary_data(&waiter->key);
+    put.value = api_binary_data(&waiter->value);
     put.lease = waiter->lease;
     put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     put_op.request_put = &put;
     get_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     get_op.request_range = &get;
-    service_guard(&guarded, put.key, 0, &put_op);
+    api_conditional_txn_init(&conditional, put.key, 0, &put_op);
     Etcdserverpb__RequestOp claim_op = put_op;
     Etcdserverpb__PutRequest claim = put;
     claim.ignore_value = waiter->keeps_value;
     claim_op.request_put = &claim;
-    guarded.otherwise[0] = &get_op;
-    guarded.otherwise[1] = &claim_op;
-    guarded.txn.failure = guarded.otherwise;
-    guarded.txn.n_failure = 2;
+    conditional.otherwise[0] = &get_op;
+    conditional.otherwise[1] = &claim_op;
+    conditional.txn.failure = conditional.otherwise;
+    conditional.txn.n_failure = 2;
     subrequest->run_to_completion = true; /* whoever gets a place has to give it up */
-    api_subrequest_send(subrequest, TXN, &guarded.txn.base, entered);
+    api_subrequest_send(subrequest, TXN, &conditional.txn.base, on_enqueued);
 }
 
-static void granted(struct api_subrequest *subrequest)
+static void on_lease_granted(struct api_subrequest *subrequest)
 {
     Etcdserverpb__LeaseGrantResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__lease_grant_response__descriptor);
@@ -345,35 +345,35 @@ static void granted(struct api_subrequest *subrequest)
     }
     waiter_of(subrequest)->lease = response->id;
     free_message(response);
-    enter(subrequest);
+    enqueue(subrequest);
 }
 
-static void begin(struct api_subrequest *subrequest)
+static void start(struct api_subrequest *subrequest)
 {
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     if (waiter_of(subrequest)->lease != 0) {
-        enter(subrequest);
+        enqueue(subrequest);
         return;
     }
     request.ttl = LEASE_SECONDS;
-    api_subrequest_send(subrequest, "/etcdserverpb.Lease/LeaseGrant", &request.base, granted);
+    api_subrequest_send(subrequest, "/etcdserverpb.Lease/LeaseGrant", &request.base, on_lease_granted);
 }
 
-void service_queue_close(struct api_subrequest *subrequest)
+void api_queue_close(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
     sr_buf_close(&waiter->prefix);
     sr_buf_close(&waiter->value);
     sr_buf_close(&waiter->key);
-    sr_buf_close(&waiter->ahead);
+    sr_buf_close(&waiter->predecessor);
 }
 
-void service_queue_enter(struct sr_service *service, struct api_waiter *waiter,
+void api_queue_enter(struct sr_api *api, struct api_waiter *waiter,
                          struct sr_call *call)
 {
-    waiter->subrequest.on_client_gone = leave;
+    waiter->subrequest.on_client_gone = on_client_gone;
     if (waiter->subrequest.close == NULL) {
-        waiter->subrequest.close = service_queue_close;
+        waiter->subrequest.close = api_queue_close;
     }
-    api_subrequest_start(service, &waiter->subrequest, call, begin);
+    api_subrequest_start(api, &waiter->subrequest, call, start);
 }

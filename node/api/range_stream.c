@@ -22,8 +22,8 @@
 #include "proto/validate.h"
 
 struct range_stream {
-    struct service_stream stream;
-    struct sr_list turn; /* in service.ranges, or in no list: the client has no room */
+    struct api_stream stream;
+    struct sr_list link; /* in service.ranges, or in no list: the client has no room */
     struct sr_arena arena;
     const Etcdserverpb__RangeRequest *request; /* in `arena` */
     struct sr_range *range;
@@ -46,7 +46,7 @@ static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *requ
                                 : SR_API_NONE;
 }
 
-void service_range_stream(struct sr_service *service, struct sr_call *call,
+void api_range_stream(struct sr_api *api, struct sr_call *call,
                           ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
@@ -55,150 +55,150 @@ void service_range_stream(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, error);
         return;
     }
-    struct service_pending *pending = service_pending_add(service, call, SERVICE_STREAM);
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_RANGE_STREAM);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
     } else if (request->serializable) {
-        service_range_stream_begin(service, pending);
+        api_range_stream_start(api, pending);
     } else {
-        api_read_index(service, pending);
+        api_read_index(api, pending);
     }
 }
 
 /* ---- Reading ---- */
 
-static void range_free(struct sr_service *service, struct service_stream *stream)
+static void range_free(struct sr_api *api, struct api_stream *stream)
 {
-    (void)service;
-    struct range_stream *own = sr_container(stream, struct range_stream, stream);
-    sr_list_remove(&own->turn);
-    sr_range_free(own->range);
-    sr_buf_close(&own->message);
-    sr_arena_close(&own->arena);
-    sr_free(own);
+    (void)api;
+    struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
+    sr_list_remove(&range_stream->link);
+    sr_range_free(range_stream->range);
+    sr_buf_close(&range_stream->message);
+    sr_arena_close(&range_stream->arena);
+    sr_free(range_stream);
 }
 
 /* Let @stream read in the next turn, if its client takes more. */
-static void range_turn(struct sr_service *service, struct service_stream *stream)
+static void poll_range(struct sr_api *api, struct api_stream *stream)
 {
-    struct range_stream *own = sr_container(stream, struct range_stream, stream);
-    if (sr_list_is_empty(&own->turn) && sr_call_has_space(stream->call)) {
-        sr_list_append(&service->ranges, &own->turn);
-        service_go_on(service);
+    struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
+    if (sr_list_is_empty(&range_stream->link) && sr_call_has_space(stream->call)) {
+        sr_list_append(&api->ranges, &range_stream->link);
+        api_schedule_poll(api);
     }
 }
 
 /* Room for all answers together comes without a word. */
-static void range_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+static void range_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     (void)now_ns;
-    range_turn(service, stream);
+    poll_range(api, stream);
 }
 
-void service_range_stream_begin(struct sr_service *service, struct service_pending *pending)
+void api_range_stream_start(struct sr_api *api, struct api_pending *pending)
 {
-    static const struct service_stream_kind kind = {
-        .tick = range_tick, .turn = range_turn, .free = range_free};
+    static const struct api_stream_kind kind = {
+        .tick = range_tick, .poll = poll_range, .free = range_free};
     struct sr_call *call = pending->call;
-    service_pending_drop(service, pending);
-    if (service->is_draining) {
+    api_pending_drop(api, pending);
+    if (api->is_draining) {
         sr_call_fail_api(call, SR_API_STOPPED);
         return;
     }
-    struct range_stream *own = sr_zalloc(sizeof(*own));
-    sr_list_init(&own->turn);
-    sr_arena_init(&own->arena, SR_UNPACK_BYTES_MAX);
+    struct range_stream *range_stream = sr_zalloc(sizeof(*range_stream));
+    sr_list_init(&range_stream->link);
+    sr_arena_init(&range_stream->arena, SR_UNPACK_BYTES_MAX);
     const Etcdserverpb__RangeRequest *request =
         (const Etcdserverpb__RangeRequest *)sr_message_unpack(
-            &etcdserverpb__range_request__descriptor, &own->arena, call->message.data,
+            &etcdserverpb__range_request__descriptor, &range_stream->arena, call->message.data,
             call->message.size, NULL);
     sr_check(request != NULL); /* it was unpacked before */
-    service_access_catch_up(service);
-    enum sr_api_error error = service_permits_request(service, call, &request->base);
+    api_access_refresh(api);
+    enum sr_api_error error = api_permits_request(api, call, &request->base);
     if (error != SR_API_NONE) { /* it was permitted when the call came */
-        sr_arena_close(&own->arena);
-        sr_free(own);
+        sr_arena_close(&range_stream->arena);
+        sr_free(range_stream);
         sr_call_fail_api(call, error);
         return;
     }
-    own->request = request;
-    own->range = sr_range_new_chunked(request);
-    service_stream_begin(service, &own->stream, call, &kind);
-    range_turn(service, &own->stream);
+    range_stream->request = request;
+    range_stream->range = sr_range_new_chunked(request);
+    api_stream_open(api, &range_stream->stream, call, &kind);
+    poll_range(api, &range_stream->stream);
 }
 
 /* Make a message of @content, which is a part of the answer. */
-static void pack_part(struct range_stream *own, struct sr_bytes content)
+static void pack_chunk(struct range_stream *range_stream, struct sr_bytes content)
 {
-    service_message_begin(&own->message, content.size);
-    sr_buf_append(&own->message, content.data, content.size);
+    api_message_begin(&range_stream->message, content.size);
+    sr_buf_append(&range_stream->message, content.data, content.size);
 }
 
-static void pack_last(const struct sr_service *service, struct range_stream *own, uint64_t term)
+static void pack_last(const struct sr_api *api, struct range_stream *range_stream, uint64_t term)
 {
     struct sr_buf content = {0};
-    service_header_append(service, &content, sr_range_header_revision(own->range), term);
-    sr_range_pack(own->range, &content);
-    pack_part(own, (struct sr_bytes){content.data, content.size});
+    api_header_append(api, &content, sr_range_header_revision(range_stream->range), term);
+    sr_range_pack(range_stream->range, &content);
+    pack_chunk(range_stream, (struct sr_bytes){content.data, content.size});
     sr_buf_close(&content);
-    own->is_last = true;
+    range_stream->is_last = true;
 }
 
 /* Read on, up to the next message. False: the stream has failed, and is gone. */
-static bool read_slice(struct sr_service *service, struct range_stream *own, struct sr_view *view,
+static bool read_batch(struct sr_api *api, struct range_stream *range_stream, struct sr_view *view,
                        uint64_t term)
 {
     enum sr_api_error error = SR_API_NONE;
     struct sr_err err = {0};
-    int status = sr_range_step(own->range, view, SR_READ_SLICE_KEYS, &error, &err);
+    int status = sr_range_step(range_stream->range, view, SR_READ_BATCH_KEYS, &error, &err);
     if (status == SR_OK) {
-        pack_last(service, own, term);
-    } else if (status == SR_AGAIN && sr_range_chunk(own->range).size > 0) {
-        pack_part(own, sr_range_chunk(own->range));
-        sr_range_chunk_taken(own->range);
+        pack_last(api, range_stream, term);
+    } else if (status == SR_AGAIN && sr_range_chunk(range_stream->range).size > 0) {
+        pack_chunk(range_stream, sr_range_chunk(range_stream->range));
+        sr_range_chunk_taken(range_stream->range);
     } else if (status != SR_AGAIN) {
         if (status != SR_INVALID) {
             sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", err.text);
             error = SR_API_STORE_FAILED;
         }
-        service_stream_fail(service, &own->stream, error);
+        api_stream_fail(api, &range_stream->stream, error);
         return false;
     }
     return true;
 }
 
-static void send_message(struct sr_service *service, struct range_stream *own)
+static void send_message(struct sr_api *api, struct range_stream *range_stream)
 {
-    if (!sr_call_send(own->stream.call, &own->message)) {
-        service->responses_full = true; /* all answers together are too many: until the next tick */
+    if (!sr_call_send(range_stream->stream.call, &range_stream->message)) {
+        api->responses_full = true; /* all answers together are too many: until the next tick */
         return;
     }
-    sr_list_remove(&own->turn);
-    if (own->is_last) {
-        service_stream_end(service, &own->stream);
-    } else if (sr_call_has_space(own->stream.call)) {
-        sr_list_append(&service->ranges, &own->turn);
+    sr_list_remove(&range_stream->link);
+    if (range_stream->is_last) {
+        api_stream_end(api, &range_stream->stream);
+    } else if (sr_call_has_space(range_stream->stream.call)) {
+        sr_list_append(&api->ranges, &range_stream->link);
     }
 }
 
-bool service_range_streams_wait(const struct sr_service *service)
+bool api_range_streams_ready(const struct sr_api *api)
 {
-    return !sr_list_is_empty(&service->ranges) && !service->responses_full;
+    return !sr_list_is_empty(&api->ranges) && !api->responses_full;
 }
 
-void service_range_streams_read(struct sr_service *service, struct sr_view *view, uint64_t term)
+void api_range_streams_read(struct sr_api *api, struct sr_view *view, uint64_t term)
 {
-    struct sr_list *at = service->ranges.next;
-    for (unsigned i = 0; i < SR_LONG_READS_MAX && at != &service->ranges; i++) {
-        struct range_stream *own = sr_container(at, struct range_stream, turn);
+    struct sr_list *at = api->ranges.next;
+    for (unsigned i = 0; i < SR_LONG_READS_MAX && at != &api->ranges; i++) {
+        struct range_stream *range_stream = sr_container(at, struct range_stream, link);
         at = at->next;
         enum sr_api_error error =
-            service_permits_request(service, own->stream.call, &own->request->base);
+            api_permits_request(api, range_stream->stream.call, &range_stream->request->base);
         if (error != SR_API_NONE) {
-            service_stream_fail(service, &own->stream, error);
-        } else if ((own->message.size > 0 || read_slice(service, own, view, term)) &&
-                   own->message.size > 0) {
-            send_message(service, own);
+            api_stream_fail(api, &range_stream->stream, error);
+        } else if ((range_stream->message.size > 0 || read_batch(api, range_stream, view, term)) &&
+                   range_stream->message.size > 0) {
+            send_message(api, range_stream);
         }
     }
 }

@@ -80,7 +80,7 @@ static uint64_t digest_of(const struct sr_call *call, const Strongroom__Command 
     return derive(call, DIGEST, method, sr_siphash(call->request_id, call->message));
 }
 
-void service_request_identify(const struct sr_call *call, Strongroom__Command *command,
+void api_request_set_id(const struct sr_call *call, Strongroom__Command *command,
                               uint8_t storage[SR_REQUEST_ID_BYTES])
 {
     /* Each login makes a new token, for which a replay would create no session. */
@@ -93,7 +93,7 @@ void service_request_identify(const struct sr_call *call, Strongroom__Command *c
     }
 }
 
-void service_request_salt(const struct sr_call *call, const char *user, uint8_t ret_salt[16])
+void api_request_salt(const struct sr_call *call, const char *user, uint8_t ret_salt[16])
 {
     if (call->has_request_id) {
         derive_16(call, SALT, sr_siphash(call->request_id, sr_bytes_of(user)), ret_salt);

@@ -23,7 +23,7 @@
 
 struct stop_check {
     enum sr_rule rule; /* that a stop of this node would break */
-    char sentence[SR_RULE_TEXT_MAX];
+    char reason[SR_RULE_TEXT_MAX];
     bool should_wait; /* the cluster has a quorum, and another member holds the restart lock */
 };
 
@@ -36,32 +36,32 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     struct sr_consensus_info info;
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(consensus, progress, &age_ms);
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
-    if (count == 0 || sr_store_membership(store, &record, &err) != SR_OK) {
+    if (count == 0 || sr_store_membership(store, &membership, &err) != SR_OK) {
         return check; /* nothing is known that a rule could judge */
     }
     sr_consensus_info(consensus, &info);
-    sr_restart_lock_health(record, progress, count, self, members);
+    sr_restart_lock_health(membership, progress, count, self, members);
     /* The only member has no better way to stop. */
-    if (record->n_members > 1 && sr_cluster_member(record, self) != NULL) {
-        check.rule = sr_rules_judge(members, record->n_members, SR_ACTION_DRAIN, self, "",
-                                    (int)config->cluster.zones_min, check.sentence);
+    if (membership->n_members > 1 && sr_cluster_member(membership, self) != NULL) {
+        check.rule = sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
+                                    (int)config->cluster.zones_min, check.reason);
     }
     check.should_wait = check.rule == SR_RULE_QUORUM && info.leader != 0 &&
-                        sr_restart_lock_holder(record, self) != NULL;
-    strongroom__membership__free_unpacked(record, NULL);
+                        sr_restart_lock_holder(membership, self) != NULL;
+    strongroom__membership__free_unpacked(membership, NULL);
     return check;
 }
 
-void sr_leave(const struct sr_config *config, uint64_t self, struct sr_store *store,
+void sr_shutdown(const struct sr_config *config, uint64_t self, struct sr_store *store,
               struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock)
 {
     unsigned timeout_ms = 2 * config->peer.election_timeout_ms;
     struct stop_check check = check_stop(config, self, store, consensus);
     if (waits_for_lock && check.should_wait) {
         sr_log(SR_LOG_WARN, "node", "waiting for the restart lock before stopping",
-               "timeout_ms=%d reason=\"%s\"", LOCK_WAIT_MS, check.sentence);
+               "timeout_ms=%d reason=\"%s\"", LOCK_WAIT_MS, check.reason);
         /* The leader reports this node as stopping, so no other planned stop starts meanwhile. */
         (void)sr_consensus_yield(consensus, 0);
         atomic_bool never = false;
@@ -74,20 +74,20 @@ void sr_leave(const struct sr_config *config, uint64_t self, struct sr_store *st
         sr_log(SR_LOG_WARN, "audit", "rule overridden",
                "actor=\"stop\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"",
                sr_rule_action_name(SR_ACTION_DRAIN), self, sr_rule_name(check.rule),
-               check.sentence);
+               check.reason);
     }
     sr_log(SR_LOG_INFO, "node", "draining", "timeout_ms=%u", config->client.drain_timeout_ms);
-    bool another_leads = sr_consensus_yield(consensus, timeout_ms);
+    bool transferred = sr_consensus_yield(consensus, timeout_ms);
     sr_rpc_drain(rpc, config->client.drain_timeout_ms);
-    sr_consensus_step_down(consensus, another_leads ? timeout_ms : 0);
+    sr_consensus_step_down(consensus, transferred ? timeout_ms : 0);
 }
 
-void sr_leave_for_restart(struct sr_rpc *rpc)
+void sr_shutdown_for_restart(struct sr_rpc *rpc)
 {
     sr_rpc_drain(rpc, RESTART_DRAIN_MS);
 }
 
-void sr_leave_failed(struct sr_rpc *rpc, const struct sr_err *failure)
+void sr_shutdown_failed(struct sr_rpc *rpc, const struct sr_err *failure)
 {
     if (failure->status == SR_REMOVED) {
         sr_rpc_drain(rpc, REMOVED_DRAIN_MS);
@@ -96,19 +96,19 @@ void sr_leave_failed(struct sr_rpc *rpc, const struct sr_err *failure)
 
 static bool is_removed(struct sr_store *store, uint64_t self)
 {
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
-    if (sr_store_membership(store, &record, &err) != SR_OK) {
+    if (sr_store_membership(store, &membership, &err) != SR_OK) {
         return false;
     }
-    bool removed = sr_cluster_has_removed(record, self);
-    strongroom__membership__free_unpacked(record, NULL);
+    bool removed = sr_cluster_has_removed(membership, self);
+    strongroom__membership__free_unpacked(membership, NULL);
     return removed;
 }
 
-void sr_leave_remember(struct sr_datadir *dir, struct sr_store *store, const struct sr_err *failure)
+void sr_shutdown_record_failure(struct sr_datadir *dir, struct sr_store *store, const struct sr_err *failure)
 {
     if (failure->status != SR_REMOVED || is_removed(store, dir->member_id)) {
-        sr_datadir_remember_end(dir, failure);
+        sr_datadir_record_failure(dir, failure);
     }
 }

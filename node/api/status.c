@@ -24,11 +24,11 @@ static char *add_error(struct status_errors *errors)
     return errors->texts[errors->count++];
 }
 
-static void list_errors(const struct sr_service *service, struct status_errors *errors,
+static void list_errors(const struct sr_api *api, struct status_errors *errors,
                         bool has_leader)
 {
-    Etcdserverpb__AlarmMember alarms[SERVICE_ALARMS_MAX];
-    size_t count = service_alarms(service, ETCDSERVERPB__ALARM_TYPE__NONE, alarms);
+    Etcdserverpb__AlarmMember alarms[API_ALARMS_MAX];
+    size_t count = api_alarms(api, ETCDSERVERPB__ALARM_TYPE__NONE, alarms);
     if (!has_leader) {
         snprintf(add_error(errors), sizeof(errors->texts[0]), "etcdserver: no leader");
     }
@@ -38,21 +38,21 @@ static void list_errors(const struct sr_service *service, struct status_errors *
     }
 }
 
-void service_status(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    const struct sr_service_context *context = service->context;
-    const struct sr_store_metrics *metrics = sr_store_metrics(context->store);
+    const struct sr_api_env *env = api->env;
+    const struct sr_store_metrics *metrics = sr_store_metrics(env->store);
     struct sr_consensus_info info;
-    sr_consensus_info(context->consensus, &info);
+    sr_consensus_info(env->consensus, &info);
 
     char version[] = SR_ETCD_VERSION;
     struct status_errors errors = {0};
     Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
-    list_errors(service, &errors, info.leader != 0);
+    list_errors(api, &errors, info.leader != 0);
     response.errors = errors.pointers;
     response.n_errors = errors.count;
-    response.islearner = service->is_learner;
+    response.islearner = api->is_learner;
     response.version = version;
     response.dbsize = sr_gauge_read(&metrics->database_bytes);
     response.dbsizeinuse = sr_gauge_read(&metrics->in_use_bytes);
@@ -62,5 +62,5 @@ void service_status(struct sr_service *service, struct sr_call *call, ProtobufCM
     response.raftindex = info.commit_index;
     response.raftterm = info.term;
     response.raftappliedindex = info.applied_index;
-    service_reply(service, call, sr_store_revision(context->store), &response.base);
+    api_reply(api, call, sr_store_revision(env->store), &response.base);
 }

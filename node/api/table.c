@@ -10,57 +10,57 @@
 
 #define BUCKETS_MIN 16
 
-static struct table_item **bucket_of(const struct table *table, uint64_t hash)
+static struct sr_hashmap_item **bucket_of(const struct sr_hashmap *map, uint64_t hash)
 {
-    return &table->buckets[hash & (table->bucket_count - 1)];
+    return &map->buckets[hash & (map->bucket_count - 1)];
 }
 
-static void put_item(const struct table *table, struct table_item *item)
+static void put_item(const struct sr_hashmap *map, struct sr_hashmap_item *item)
 {
-    struct table_item **bucket = bucket_of(table, item->hash);
+    struct sr_hashmap_item **bucket = bucket_of(map, item->hash);
     item->next = *bucket;
     *bucket = item;
 }
 
-static void resize_table(struct table *table, size_t bucket_count)
+static void resize(struct sr_hashmap *map, size_t bucket_count)
 {
-    struct table old = *table;
-    table->buckets = sr_calloc(bucket_count, sizeof(struct table_item *));
-    table->bucket_count = bucket_count;
+    struct sr_hashmap old = *map;
+    map->buckets = sr_calloc(bucket_count, sizeof(struct sr_hashmap_item *));
+    map->bucket_count = bucket_count;
     for (size_t i = 0; i < old.bucket_count; i++) {
-        struct table_item *next = NULL;
-        for (struct table_item *item = old.buckets[i]; item != NULL; item = next) {
+        struct sr_hashmap_item *next = NULL;
+        for (struct sr_hashmap_item *item = old.buckets[i]; item != NULL; item = next) {
             next = item->next;
-            put_item(table, item);
+            put_item(map, item);
         }
     }
     sr_free(old.buckets);
 }
 
-void table_add(struct table *table, struct table_item *item)
+void sr_hashmap_add(struct sr_hashmap *map, struct sr_hashmap_item *item)
 {
-    if (table->count == table->bucket_count) {
-        resize_table(table, table->count == 0 ? BUCKETS_MIN : 2 * table->count);
+    if (map->count == map->bucket_count) {
+        resize(map, map->count == 0 ? BUCKETS_MIN : 2 * map->count);
     }
-    put_item(table, item);
-    table->count++;
+    put_item(map, item);
+    map->count++;
 }
 
-void table_remove(struct table *table, struct table_item *item)
+void sr_hashmap_remove(struct sr_hashmap *map, struct sr_hashmap_item *item)
 {
-    struct table_item **at = bucket_of(table, item->hash);
+    struct sr_hashmap_item **at = bucket_of(map, item->hash);
     while (*at != item) {
         sr_check(*at != NULL);
         at = &(*at)->next;
     }
     *at = item->next;
-    table->count--;
-    if (table->bucket_count > BUCKETS_MIN && table->count < table->bucket_count / 8) {
-        resize_table(table, table->bucket_count / 4);
+    map->count--;
+    if (map->bucket_count > BUCKETS_MIN && map->count < map->bucket_count / 8) {
+        resize(map, map->bucket_count / 4);
     }
 }
 
-static struct table_item *skip_others(struct table_item *item, uint64_t hash)
+static struct sr_hashmap_item *find_hash(struct sr_hashmap_item *item, uint64_t hash)
 {
     while (item != NULL && item->hash != hash) {
         item = item->next;
@@ -68,19 +68,19 @@ static struct table_item *skip_others(struct table_item *item, uint64_t hash)
     return item;
 }
 
-struct table_item *table_first(const struct table *table, uint64_t hash)
+struct sr_hashmap_item *sr_hashmap_first(const struct sr_hashmap *map, uint64_t hash)
 {
-    return table->count == 0 ? NULL : skip_others(*bucket_of(table, hash), hash);
+    return map->count == 0 ? NULL : find_hash(*bucket_of(map, hash), hash);
 }
 
-struct table_item *table_next(const struct table_item *item)
+struct sr_hashmap_item *sr_hashmap_next(const struct sr_hashmap_item *item)
 {
-    return skip_others(item->next, item->hash);
+    return find_hash(item->next, item->hash);
 }
 
-void table_close(struct table *table)
+void sr_hashmap_close(struct sr_hashmap *map)
 {
-    sr_check(table->count == 0);
-    sr_free(table->buckets);
-    *table = (struct table){0};
+    sr_check(map->count == 0);
+    sr_free(map->buckets);
+    *map = (struct sr_hashmap){0};
 }

@@ -9,23 +9,23 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct table_item {
-    struct table_item *next; /* in its bucket */
-    uint64_t hash;           /* set by the caller before table_add */
+struct sr_hashmap_item {
+    struct sr_hashmap_item *next; /* in its bucket */
+    uint64_t hash;           /* set by the caller before sr_hashmap_add */
 };
 
 /* A table of zeros is empty and ready to use. */
-struct table {
-    struct table_item **buckets;
+struct sr_hashmap {
+    struct sr_hashmap_item **buckets;
     size_t bucket_count; /* a power of two, or 0 */
     size_t count;
 };
 
-void table_add(struct table *table, struct table_item *item);
-void table_remove(struct table *table, struct table_item *item); /* it must be there */
+void sr_hashmap_add(struct sr_hashmap *sr_hashmap, struct sr_hashmap_item *item);
+void sr_hashmap_remove(struct sr_hashmap *sr_hashmap, struct sr_hashmap_item *item); /* it must be there */
 /* The first item with @hash, and the next one with the same. NULL: there is none. */
-struct table_item *table_first(const struct table *table, uint64_t hash);
-struct table_item *table_next(const struct table_item *item);
-void table_close(struct table *table); /* must be empty */
+struct sr_hashmap_item *sr_hashmap_first(const struct sr_hashmap *sr_hashmap, uint64_t hash);
+struct sr_hashmap_item *sr_hashmap_next(const struct sr_hashmap_item *item);
+void sr_hashmap_close(struct sr_hashmap *sr_hashmap); /* must be empty */
 
 #endif

@@ -8,73 +8,73 @@
 #include "node/api/internal.h"
 #include "node/api/v1_node.h"
 
-static void handle_result(struct sr_service *service, struct sr_result *result)
+static void handle_result(struct sr_api *api, struct sr_result *result)
 {
-    struct service_pending *pending = service_pending_find(service, result->sequence);
+    struct api_pending *pending = api_pending_find(api, result->sequence);
     if (pending == NULL) {
         return; /* the call has ended: its client is gone, or its time was up */
     }
     if (pending->has_result) {
         return; /* a member that leads and lies can commit a command with any sequence */
     }
-    if (result->is_local != (pending->kind == SERVICE_HASH)) {
+    if (result->is_local != (pending->kind == API_PENDING_PASSWORD)) {
         return; /* likewise: it must not say that a password is right */
     }
     pending->has_result = true;
-    if (pending->then != NULL) {
-        service_pending_go_on(service, pending, result);
-    } else if (pending->kind == SERVICE_WRITE) {
-        api_write_on_result(service, pending, result);
-    } else if (pending->kind == SERVICE_CHANGE) {
-        api_change_on_result(service, pending, result);
-    } else if (pending->kind == SERVICE_PROBE) {
-        api_address_on_result(service, pending, result);
+    if (pending->resume != NULL) {
+        api_pending_resume(api, pending, result);
+    } else if (pending->kind == API_PENDING_WRITE) {
+        api_write_on_result(api, pending, result);
+    } else if (pending->kind == API_PENDING_CHANGE) {
+        api_change_on_result(api, pending, result);
+    } else if (pending->kind == API_PENDING_PROBE) {
+        api_address_on_result(api, pending, result);
     } else {
-        api_read_on_result(service, pending, result);
+        api_read_on_result(api, pending, result);
     }
 }
 
 void api_on_msg(void *arg, struct sr_msg *list)
 {
-    struct sr_service *service = arg;
+    struct sr_api *api = arg;
     while (list != NULL) {
         struct sr_msg *msg = list;
         list = list->next;
-        if (msg == &service->go_on) {
-            service->go_on_posted = false;
+        if (msg == &api->wakeup) {
+            api->wakeup_posted = false;
             continue;
         }
-        if (api_watches_on_msg(service, msg)) {
+        if (api_watches_on_msg(api, msg)) {
             continue;
         }
         struct sr_result *result = sr_container(msg, struct sr_result, msg);
-        handle_result(service, result);
+        handle_result(api, result);
         sr_result_free(result);
     }
-    api_subrequests_poll(service);
-    service_read_turn(service);
-    service_watches_turn(service);
+    api_subrequests_poll(api);
+    api_reads_poll(api);
+    api_watches_poll(api);
 }
 
-void service_on_tick(void *arg, uint64_t now_ns)
+void api_on_tick(void *arg, uint64_t now_ns)
 {
-    struct sr_service *service = arg;
-    service_follow_reloads(service);
-    if (service_store_failed(service)) {
-        service_pending_fail_all(service, SR_API_STORE_FAILED);
-        service_streams_fail_all(service, SR_API_STORE_FAILED);
-        service_streams_tick(service, now_ns);
+    struct sr_api *api = arg;
+    api_refresh_env(api);
+    if (api_store_failed(api)) {
+        api_pending_fail_all(api, SR_API_STORE_FAILED);
+        api_streams_fail_all(api, SR_API_STORE_FAILED);
+        api_streams_tick(api, now_ns);
         return;
     }
-    service_members_view_tick(service);
-    service_moves_check(service);
-    service_changes_check(service, now_ns);
-    service_pending_expire(service, now_ns);
-    service_streams_tick(service, now_ns);
-    api_workers_reap(service, false);
-    service_users_tick(service, now_ns);
-    service_audit_tick(service, now_ns);
-    service->responses_full = false;
-    service_read_turn(service);
-    service_watches_turn(service);
+    api_members_view_tick(api);
+    api_leader_transfers_check(api);
+    api_changes_check(api, now_ns);
+    api_pending_expire(api, now_ns);
+    api_streams_tick(api, now_ns);
+    api_workers_reap(api, false);
+    api_sessions_tick(api, now_ns);
+    api_audit_tick(api, now_ns);
+    api->responses_full = false;
+    api_reads_poll(api);
+    api_watches_poll(api);
 }

@@ -15,12 +15,12 @@
 /* How often uses are told, at most. */
 #define USE_REPORT_MS 60000
 
-bool api_propose_auth_async(struct sr_service *service, Strongroom__AuthChange *change)
+bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
 {
     char no_actor[] = "";
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.origin = service->own_origin; /* nobody has it: there will be no answer */
-    command.sequence = ++service->own_sequence;
+    command.origin = api->async_origin; /* nobody has it: there will be no answer */
+    command.sequence = ++api->async_sequence;
     command.actor = no_actor;
     command.wall_ms = sr_clock_wall_ms();
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
@@ -29,7 +29,7 @@ bool api_propose_auth_async(struct sr_service *service, Strongroom__AuthChange *
     proposal->origin = command.origin;
     proposal->sequence = command.sequence;
     if (sr_command_pack(&command, &proposal->command) != SR_API_NONE ||
-        !sr_consensus_propose(service->context->consensus, proposal)) {
+        !sr_consensus_propose(api->env->consensus, proposal)) {
         sr_proposal_free(proposal);
         return false;
     }
@@ -38,46 +38,46 @@ bool api_propose_auth_async(struct sr_service *service, Strongroom__AuthChange *
 
 /* Whether the leader should replicate its rules. With login.required they open the cluster to
  * clients, so they wait for the audit log if that is configured. */
-static bool should_propose_rules(struct sr_service *service)
+static bool should_propose_rules(struct sr_api *api)
 {
-    const Strongroom__AuthState *record = sr_access_auth_state(service->access);
-    const Strongroom__LoginPolicy *rules = &service->context->login_rules;
-    if (rules->required && !record->enabled) {
-        return !service->context->audit.enabled || service_audit_is_on(service);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    const Strongroom__LoginPolicy *rules = &api->env->login_rules;
+    if (rules->required && !auth_state->enabled) {
+        return !api->env->audit.enabled || api_audit_is_on(api);
     }
-    return record->epoch > 0 && !sr_login_rules_equal(record->policy, rules);
+    return auth_state->epoch > 0 && !sr_login_rules_equal(auth_state->policy, rules);
 }
 
-static void propose_rules(struct sr_service *service)
+static void propose_rules(struct sr_api *api)
 {
     struct sr_consensus_info info;
-    sr_consensus_info(service->context->consensus, &info);
-    if (info.is_leader && should_propose_rules(service)) {
+    sr_consensus_info(api->env->consensus, &info);
+    if (info.is_leader && should_propose_rules(api)) {
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
         change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
-        change.policy = service_unconst(&service->context->login_rules);
-        (void)api_propose_auth_async(service, &change);
+        change.policy = api_unconst(&api->env->login_rules);
+        (void)api_propose_auth_async(api, &change);
     }
 }
 
 /* How far the date of a last use may be behind in the other nodes. */
-static uint64_t lag_max_ms(const struct sr_service *service)
+static uint64_t lag_max_ms(const struct sr_api *api)
 {
-    uint64_t quarter_ms = service_login_rules(service)->token_idle_timeout_ms / 4;
+    uint64_t quarter_ms = api_login_rules(api)->token_idle_timeout_ms / 4;
     return quarter_ms < USE_REPORT_MS ? quarter_ms : USE_REPORT_MS;
 }
 
-static void report_uses(struct sr_service *service)
+static void report_uses(struct sr_api *api)
 {
     size_t count = 0;
-    const struct sr_user_session *sessions = sr_access_sessions(service->access, &count);
+    const struct sr_user_session *sessions = sr_access_sessions(api->access, &count);
     Strongroom__SessionUse *uses = sr_calloc(count + 1, sizeof(*uses));
     Strongroom__SessionUse **pointers = sr_calloc(count + 1, sizeof(Strongroom__SessionUse *));
     Strongroom__SessionUses all = STRONGROOM__SESSION_USES__INIT;
     all.use = pointers;
     for (size_t i = 0; i < count; i++) {
         const struct sr_user_session *session = &sessions[i];
-        if (session->used_ms >= session->record->used_ms + lag_max_ms(service)) {
+        if (session->used_ms >= session->record->used_ms + lag_max_ms(api)) {
             Strongroom__SessionUse *use = &uses[all.n_use];
             strongroom__session_use__init(use);
             use->id = session->record->id;
@@ -89,23 +89,23 @@ static void report_uses(struct sr_service *service)
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
         change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USES;
         change.uses = &all;
-        (void)api_propose_auth_async(service, &change);
+        (void)api_propose_auth_async(api, &change);
     }
     sr_free(uses);
     sr_free(pointers);
 }
 
-void service_users_tick(struct sr_service *service, uint64_t now_ns)
+void api_sessions_tick(struct sr_api *api, uint64_t now_ns)
 {
-    if (now_ns < service->rules_checked_ns + SECOND_NS ||
-        !service_acts_at(service, SR_FEATURE_LEVEL_LEASES)) {
+    if (now_ns < api->rules_checked_ns + SECOND_NS ||
+        !api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
         return;
     }
-    service_access_catch_up(service);
-    service->rules_checked_ns = now_ns;
-    propose_rules(service);
-    if (now_ns >= service->uses_reported_ns + lag_max_ms(service) * (SECOND_NS / 1000)) {
-        service->uses_reported_ns = now_ns;
-        report_uses(service);
+    api_access_refresh(api);
+    api->rules_checked_ns = now_ns;
+    propose_rules(api);
+    if (now_ns >= api->uses_reported_ns + lag_max_ms(api) * (SECOND_NS / 1000)) {
+        api->uses_reported_ns = now_ns;
+        report_uses(api);
     }
 }

@@ -12,22 +12,22 @@
 static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
 {
     strongroom__v1__key__init(key);
-    key->kind = service_unconst(sr_key_kind_name(from->kind));
+    key->kind = api_unconst(sr_key_kind_name(from->kind));
     key->id = from->id;
-    key->fingerprint = service_unconst(from->fingerprint);
-    key->source = service_unconst(from->source);
-    key->state = service_unconst(from->state == NULL ? "active" : from->state);
+    key->fingerprint = api_unconst(from->fingerprint);
+    key->source = api_unconst(from->source);
+    key->state = api_unconst(from->state == NULL ? "active" : from->state);
     key->created_ms = from->created_ms;
     key->uses = from->uses;
     key->due_ms = from->due_ms;
     key->percent = from->percent;
-    key->blocked_reason = service_unconst(from->obstacle == NULL ? "" : from->obstacle);
+    key->blocked_reason = api_unconst(from->blocker == NULL ? "" : from->blocker);
 }
 
-void service_key_list(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_key_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    struct sr_key_list *list = service->context->list_keys(service->context->arg);
+    struct sr_key_list *list = api->env->list_keys(api->env->arg);
     Strongroom__V1__Key *keys = sr_calloc(list->count, sizeof(*keys));
     Strongroom__V1__Key *pointers[SR_KEYS_LISTED_MAX];
     for (size_t i = 0; i < list->count; i++) {
@@ -35,17 +35,17 @@ void service_key_list(struct sr_service *service, struct sr_call *call, Protobuf
         pointers[i] = &keys[i];
     }
     Strongroom__V1__KeyListResponse response = STRONGROOM__V1__KEY_LIST_RESPONSE__INIT;
-    response.node = service_unconst(list->node);
+    response.node = api_unconst(list->node);
     response.keys = pointers;
     response.n_keys = list->count;
-    service_reply(service, call, 0, &response.base);
+    api_reply(api, call, 0, &response.base);
     sr_free(keys);
     sr_free(list);
 }
 
 struct rotation {
     struct api_worker worker;
-    const struct sr_service_context *context;
+    const struct sr_api_env *env;
     enum sr_key_kind kind;
     char *actor;
     int status;
@@ -55,20 +55,20 @@ struct rotation {
 static void run_rotation(struct api_worker *worker)
 {
     struct rotation *rotation = sr_container(worker, struct rotation, worker);
-    rotation->status = rotation->context->rotate_key(rotation->context->arg, rotation->kind, rotation->actor,
+    rotation->status = rotation->env->rotate_key(rotation->env->arg, rotation->kind, rotation->actor,
                                                  &rotation->err);
 }
 
-static void poll_rotation(struct sr_service *service, struct service_stream *stream)
+static void poll_rotation(struct sr_api *api, struct api_stream *stream)
 {
     struct rotation *rotation = sr_container(stream, struct rotation, worker.stream);
     struct sr_call *call = stream->call;
     if (!atomic_load(&rotation->worker.exited)) {
         return;
     }
-    service_stream_cancel(service, stream);
+    api_stream_cancel(api, stream);
     if (rotation->status == SR_OK) {
-        service_key_list(service, call, NULL);
+        api_key_list(api, call, NULL);
         return;
     }
     sr_err_prefix(&rotation->err, "strongroom");
@@ -77,9 +77,9 @@ static void poll_rotation(struct sr_service *service, struct service_stream *str
                  rotation->err.text);
 }
 
-static void cancel_rotation(struct sr_service *service, struct service_stream *stream)
+static void cancel_rotation(struct sr_api *api, struct api_stream *stream)
 {
-    (void)service;
+    (void)api;
     atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
 }
 
@@ -90,36 +90,36 @@ static void free_rotation(struct api_worker *worker)
     sr_free(rotation);
 }
 
-static void start_rotation(struct sr_service *service, struct sr_call *call, enum sr_key_kind kind)
+static void start_rotation(struct sr_api *api, struct sr_call *call, enum sr_key_kind kind)
 {
     static const struct api_worker_kind worker_kind = {
-        .stream = {.turn = poll_rotation, .free = cancel_rotation, .serves_always = true},
+        .stream = {.poll = poll_rotation, .free = cancel_rotation, .ignores_node_state = true},
         .name = "sr-key-change",
         .run = run_rotation,
         .free = free_rotation};
     struct rotation *rotation = sr_zalloc(sizeof(*rotation));
-    rotation->context = service->context;
+    rotation->env = api->env;
     rotation->kind = kind;
     rotation->actor = sr_strdup(call->actor);
-    if (!api_worker_start(service, &rotation->worker, call, &worker_kind)) {
+    if (!api_worker_start(api, &rotation->worker, call, &worker_kind)) {
         free_rotation(&rotation->worker);
     }
 }
 
-void service_key_rotate(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_key_rotate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const char *kind = ((const Strongroom__V1__KeyRotateRequest *)message)->kind;
     if (strcmp(kind, "data") == 0) {
-        start_rotation(service, call, SR_DATA_KEY);
+        start_rotation(api, call, SR_DATA_KEY);
     } else if (strcmp(kind, "archive") == 0) {
-        start_rotation(service, call, SR_BACKUP_SECRET_KEY);
+        start_rotation(api, call, SR_BACKUP_SECRET_KEY);
     } else {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: kind: must be data or archive");
     }
 }
 
-void service_key_rewrap(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_key_rewrap(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    start_rotation(service, call, SR_MASTER_KEY);
+    start_rotation(api, call, SR_MASTER_KEY);
 }

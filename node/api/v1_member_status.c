@@ -23,7 +23,7 @@ struct view {
     char *warning_pointers[SR_CERTIFICATE_EXPIRIES_MAX];
 };
 
-void service_describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__Member *to)
+void api_describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__Member *to)
 {
     to->id = from->id;
     to->name = from->name;
@@ -36,36 +36,36 @@ void service_describe_member(const Strongroom__MemberInfo *from, Strongroom__V1_
     to->feature_level = from->feature_level;
 }
 
-static void add_members(struct view *view, const Strongroom__Membership *record)
+static void add_members(struct view *view, const Strongroom__Membership *membership)
 {
-    sr_check(record->n_members <= SR_MEMBERS_MAX);
+    sr_check(membership->n_members <= SR_MEMBERS_MAX);
     view->response.members = view->member_pointers;
-    view->response.n_members = record->n_members;
-    for (size_t i = 0; i < record->n_members; i++) {
+    view->response.n_members = membership->n_members;
+    for (size_t i = 0; i < membership->n_members; i++) {
         strongroom__v1__member__init(&view->members[i]);
-        service_describe_member(record->members[i], &view->members[i]);
+        api_describe_member(membership->members[i], &view->members[i]);
         view->member_pointers[i] = &view->members[i];
     }
 }
 
-static void add_versions(struct view *view, const struct sr_service_context *context)
+static void add_versions(struct view *view, const struct sr_api_env *env)
 {
-    for (size_t i = 0; context->version != NULL && i < view->response.n_members; i++) {
-        context->version(context->arg, view->members[i].id, view->versions[i]);
+    for (size_t i = 0; env->version != NULL && i < view->response.n_members; i++) {
+        env->version(env->arg, view->members[i].id, view->versions[i]);
         view->members[i].version = view->versions[i];
     }
 }
 
-static void add_alarms(struct view *view, const Strongroom__Membership *record)
+static void add_alarms(struct view *view, const Strongroom__Membership *membership)
 {
-    sr_check(record->n_alarms <= SR_ALARMS_MAX);
+    sr_check(membership->n_alarms <= SR_ALARMS_MAX);
     view->response.alarms = view->alarm_pointers;
-    view->response.n_alarms = record->n_alarms;
-    for (size_t i = 0; i < record->n_alarms; i++) {
+    view->response.n_alarms = membership->n_alarms;
+    for (size_t i = 0; i < membership->n_alarms; i++) {
         strongroom__v1__alarm__init(&view->alarms[i]);
-        view->alarms[i].member_id = record->alarms[i]->member_id;
-        view->alarms[i].alarm = (Etcdserverpb__AlarmType)record->alarms[i]->alarm;
-        view->alarms[i].index = record->alarms[i]->index;
+        view->alarms[i].member_id = membership->alarms[i]->member_id;
+        view->alarms[i].alarm = (Etcdserverpb__AlarmType)membership->alarms[i]->alarm;
+        view->alarms[i].index = membership->alarms[i]->index;
         view->alarm_pointers[i] = &view->alarms[i];
     }
 }
@@ -97,23 +97,23 @@ static Strongroom__V1__Role role_of(enum sr_role role)
     }
 }
 
-static void add_progress(struct view *view, const struct sr_service *service,
-                         const Strongroom__Membership *record)
+static void add_progress(struct view *view, const struct sr_api *api,
+                         const Strongroom__Membership *membership)
 {
-    const struct sr_service_context *context = service->context;
+    const struct sr_api_env *env = api->env;
     struct sr_member_progress progress[SR_MEMBERS_MAX];
-    size_t count = context->progress == NULL
+    size_t count = env->progress == NULL
                        ? 0
-                       : context->progress(context->arg, progress, &view->response.progress_age_ms);
+                       : env->progress(env->arg, progress, &view->response.progress_age_ms);
     count = view->response.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX ? count : 0;
     view->response.has_progress = count > 0;
     for (size_t i = 0; i < view->response.n_members; i++) {
         Strongroom__V1__Member *member = &view->members[i];
-        const struct sr_member_progress *one = service_progress_find(progress, count, member->id);
+        const struct sr_member_progress *one = api_progress_find(progress, count, member->id);
         if (one != NULL) {
             member->role = role_of(one->role);
             member->up = one->up;
-            member->caught_up = one->caught_up && member->id != record->restarting;
+            member->caught_up = one->caught_up && member->id != membership->restarting;
             member->rolled_back = one->rolled_back;
             member->match_index = one->match_index;
             int64_t lag = sr_member_lag(progress, count, one);
@@ -125,8 +125,8 @@ static void add_progress(struct view *view, const struct sr_service *service,
         }
     }
     struct sr_zone_member zones[SR_MEMBERS_MAX];
-    if (service_zone_members(service, record, zones)) {
-        view->response.zone_failure_tolerance = sr_zones_survivable(zones, record->n_members);
+    if (api_zone_members(api, membership, zones)) {
+        view->response.zone_failure_tolerance = sr_zones_survivable(zones, membership->n_members);
     }
 }
 
@@ -139,27 +139,27 @@ static Strongroom__V1__Scrub scrub_of(const struct sr_store *store)
     return scrub;
 }
 
-void service_member_status(struct sr_service *service, struct sr_call *call,
+void api_member_status(struct sr_api *api, struct sr_call *call,
                            ProtobufCMessage *message)
 {
     (void)message;
-    const struct sr_service_context *context = service->context;
+    const struct sr_api_env *env = api->env;
     struct sr_consensus_info info;
-    sr_consensus_info(context->consensus, &info);
-    Strongroom__Membership *record = service_record(service);
+    sr_consensus_info(env->consensus, &info);
+    Strongroom__Membership *membership = api_membership(api);
     struct view view = {.response = STRONGROOM__V1__MEMBER_STATUS_RESPONSE__INIT};
-    Strongroom__V1__Scrub scrub = scrub_of(context->store);
+    Strongroom__V1__Scrub scrub = scrub_of(env->store);
     view.response.scrub = &scrub;
     view.response.version = (char[]){STRONGROOM_VERSION};
     view.response.leader = info.leader;
-    view.response.epoch = record->epoch;
+    view.response.epoch = membership->epoch;
     view.response.feature_level =
-        context->feature_level == NULL ? SR_FEATURE_LEVEL : context->feature_level(context->arg);
-    add_members(&view, record);
-    add_versions(&view, context);
-    add_alarms(&view, record);
-    add_progress(&view, service, record);
-    add_warnings(&view, context->certificates);
-    service_reply(service, call, sr_store_revision(service->context->store), &view.response.base);
-    strongroom__membership__free_unpacked(record, NULL);
+        env->feature_level == NULL ? SR_FEATURE_LEVEL : env->feature_level(env->arg);
+    add_members(&view, membership);
+    add_versions(&view, env);
+    add_alarms(&view, membership);
+    add_progress(&view, api, membership);
+    add_warnings(&view, env->certificates);
+    api_reply(api, call, sr_store_revision(api->env->store), &view.response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
 }

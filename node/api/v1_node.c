@@ -13,9 +13,9 @@
 
 #define REASON_BYTES_MAX 200
 
-void service_tls_status(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_tls_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    const struct sr_config *config = service->context->config;
+    const struct sr_config *config = api->env->config;
     char *listen[SR_PORT_COUNT] = {config->client.listen, config->peer.listen,
                                    config->admin.listen};
     Strongroom__V1__TlsStatusResponse response = STRONGROOM__V1__TLS_STATUS_RESPONSE__INIT;
@@ -25,9 +25,9 @@ void service_tls_status(struct sr_service *service, struct sr_call *call, Protob
     (void)message;
     sr_arena_init(&arena, SIZE_MAX / 2);
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
-        struct sr_tls_port *port = sr_certificates_port(service->context->certificates, i);
+        struct sr_tls_port *port = sr_certificates_port(api->env->certificates, i);
         strongroom__v1__tls_port__init(&ports[i]);
-        ports[i].name = service_unconst(sr_port_name(i));
+        ports[i].name = api_unconst(sr_port_name(i));
         ports[i].listen = listen[i];
         pointers[i] = &ports[i];
         if (port != NULL) {
@@ -38,7 +38,7 @@ void service_tls_status(struct sr_service *service, struct sr_call *call, Protob
     }
     response.ports = pointers;
     response.n_ports = SR_PORT_COUNT;
-    service_reply(service, call, 0, &response.base);
+    api_reply(api, call, 0, &response.base);
     sr_arena_close(&arena);
 }
 
@@ -47,12 +47,12 @@ struct addresses {
     Strongroom__V1__NodeAddress *pointers[SR_MEMBERS_MAX];
 };
 
-/* Returns their number. The texts stay in @record. */
-static size_t list_addresses(const Strongroom__Membership *record, struct addresses *out)
+/* Returns their number. The texts stay in @membership. */
+static size_t list_addresses(const Strongroom__Membership *membership, struct addresses *out)
 {
     size_t count = 0;
-    for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberInfo *from = record->members[i];
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *from = membership->members[i];
         Strongroom__V1__NodeAddress *to = out->pointers[count] = &out->all[count];
         strongroom__v1__node_address__init(to);
         to->id = from->id;
@@ -68,21 +68,21 @@ static size_t list_addresses(const Strongroom__Membership *record, struct addres
 
 /* Only this node's own file counts: a member that was taken over can forge users and roles, and a
  * login needs a majority. */
-static bool may_seal(const struct sr_service *service, const struct sr_call *call)
+static bool can_seal(const struct sr_api *api, const struct sr_call *call)
 {
-    const struct sr_config *config = service->context->config;
+    const struct sr_config *config = api->env->config;
     for (unsigned i = 0; i < config->cluster.sealers_count; i++) {
         if (strcmp(config->cluster.sealers[i], call->actor) == 0) {
             return true;
         }
     }
-    return config->cluster.sealers_count == 0 && service_is_listed(service, call);
+    return config->cluster.sealers_count == 0 && api_is_listed_admin(api, call);
 }
 
-void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const char *reason = ((const Strongroom__V1__SealRequest *)message)->reason;
-    if (!may_seal(service, call)) {
+    if (!can_seal(api, call)) {
         sr_call_fail(call, SR_GRPC_PERMISSION_DENIED,
                      "strongroom: only the certificates in cluster.sealers may seal, or without "
                      "that list those in cluster.administrators");
@@ -92,39 +92,39 @@ void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMes
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: reason: longer than 200 bytes");
         return;
     }
-    if (!atomic_load(service->context->sealing)) { /* the command asks until the port is closed */
-        (void)service_audit_admits(service, call, message, NOTED);
+    if (!atomic_load(api->env->sealing)) { /* the command asks until the port is closed */
+        (void)api_audit_admits(api, call, message, AUDITED_ASYNC);
     }
-    service->context->seal(service->context->arg, call->actor, reason);
+    api->env->seal(api->env->arg, call->actor, reason);
     Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;
-    Strongroom__Membership *record = service_record(service);
+    Strongroom__Membership *membership = api_membership(api);
     struct addresses addresses;
-    response.n_members = list_addresses(record, &addresses);
+    response.n_members = list_addresses(membership, &addresses);
     response.members = addresses.pointers;
-    service_reply(service, call, 0, &response.base);
-    strongroom__membership__free_unpacked(record, NULL);
+    api_reply(api, call, 0, &response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 /* ---- Reload ---- */
 
 struct reload_worker {
     struct api_worker worker;
-    const struct sr_service_context *context;
+    const struct sr_api_env *env;
     struct sr_config_changes changes; /* these two: once the thread has ended */
     struct sr_err err;
 };
 
-void service_follow_reloads(struct sr_service *service)
+void api_refresh_env(struct sr_api *api)
 {
-    while (service->context->next != NULL) {
-        service->context = service->context->next;
+    while (api->env->next != NULL) {
+        api->env = api->env->next;
     }
 }
 
 static void run_reload(struct api_worker *worker)
 {
     struct reload_worker *task = sr_container(worker, struct reload_worker, worker);
-    if (task->context->reload(task->context->arg, &task->changes, &task->err) == SR_OK) {
+    if (task->env->reload(task->env->arg, &task->changes, &task->err) == SR_OK) {
         task->err.text[0] = '\0';
     }
 }
@@ -137,7 +137,7 @@ static size_t list_settings(struct sr_settings *settings, char **out)
     return settings->count;
 }
 
-static void reload_turn(struct sr_service *service, struct service_stream *stream)
+static void poll_reload(struct sr_api *api, struct api_stream *stream)
 {
     struct reload_worker *task = sr_container(stream, struct reload_worker, worker.stream);
     if (!atomic_load(&task->worker.exited)) {
@@ -145,31 +145,31 @@ static void reload_turn(struct sr_service *service, struct service_stream *strea
     }
     struct sr_call *call = stream->call;
     Strongroom__V1__ReloadResponse response = STRONGROOM__V1__RELOAD_RESPONSE__INIT;
-    Strongroom__Membership *record = service_record(service);
+    Strongroom__Membership *membership = api_membership(api);
     struct addresses addresses;
     char *names[2][SR_SETTINGS_MAX];
-    response.n_members = list_addresses(record, &addresses);
+    response.n_members = list_addresses(membership, &addresses);
     response.members = addresses.pointers;
     response.rejection = task->err.text;
-    response.n_changed = list_settings(&task->changes.taken, names[0]);
+    response.n_changed = list_settings(&task->changes.applied, names[0]);
     response.changed = names[0];
     response.n_needs_restart = list_settings(&task->changes.need_restart, names[1]);
     response.needs_restart = names[1];
-    service_stream_cancel(service, stream);
-    service_reply(service, call, 0, &response.base);
-    strongroom__membership__free_unpacked(record, NULL);
+    api_stream_cancel(api, stream);
+    api_reply(api, call, 0, &response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
 }
 
-static void reload_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+static void reload_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     (void)now_ns;
-    reload_turn(service, stream);
+    poll_reload(api, stream);
 }
 
 /* The thread still uses the job. */
-static void cancel_reload(struct sr_service *service, struct service_stream *stream)
+static void cancel_reload(struct sr_api *api, struct api_stream *stream)
 {
-    (void)service;
+    (void)api;
     atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
 }
 
@@ -178,17 +178,17 @@ static void free_reload(struct api_worker *worker)
     sr_free(sr_container(worker, struct reload_worker, worker));
 }
 
-void service_reload(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_reload(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_worker_kind kind = {
-        .stream = {.turn = reload_turn, .tick = reload_tick, .free = cancel_reload},
+        .stream = {.poll = poll_reload, .tick = reload_tick, .free = cancel_reload},
         .name = "sr-reload",
         .run = run_reload,
         .free = free_reload};
     struct reload_worker *task = sr_zalloc(sizeof(*task));
     (void)message;
-    task->context = service->context;
-    if (!api_worker_start(service, &task->worker, call, &kind)) {
+    task->env = api->env;
+    if (!api_worker_start(api, &task->worker, call, &kind)) {
         sr_free(task);
     }
 }

@@ -8,12 +8,12 @@
 #include "node/api/internal.h"
 #include "proto/node.pb-c.h"
 
-void service_tls_status(struct sr_service *service, struct sr_call *call,
+void api_tls_status(struct sr_api *api, struct sr_call *call,
                         ProtobufCMessage *message);
-void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
-void service_reload(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+void api_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+void api_reload(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 
 /* Move on to the newest context. Call it between calls, so that each sees one configuration. */
-void service_follow_reloads(struct sr_service *service);
+void api_refresh_env(struct sr_api *api);
 
 #endif

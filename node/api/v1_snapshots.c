@@ -13,11 +13,11 @@
 #include "storage/state/backups.h"
 
 /* The backup catalogue. NULL: it could not be read, and the call has been answered. */
-static Strongroom__BackupCatalog *load_catalog(struct sr_service *service, struct sr_call *call)
+static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_call *call)
 {
     Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
-    if (sr_store_catalog(service->context->store, &catalog, &err) != SR_OK) {
+    if (sr_store_catalog(api->env->store, &catalog, &err) != SR_OK) {
         sr_call_fail(call, SR_GRPC_DATA_LOSS, err.text);
         return NULL;
     }
@@ -25,23 +25,23 @@ static Strongroom__BackupCatalog *load_catalog(struct sr_service *service, struc
 }
 
 /* What this node knows of its targets. */
-static void get_view(const struct sr_service *service, struct sr_backup_scheduler_view *view)
+static void get_view(const struct sr_api *api, struct sr_backup_scheduler_view *view)
 {
-    const struct sr_service_context *context = service->context;
+    const struct sr_api_env *env = api->env;
     *view = (struct sr_backup_scheduler_view){0};
-    if (context->backup_status != NULL) {
-        context->backup_status(context->arg, view);
+    if (env->backup_status != NULL) {
+        env->backup_status(env->arg, view);
     }
 }
 
-static void fill_target(const struct sr_service *service, const Strongroom__BackupCatalog *catalog,
+static void fill_target(const struct sr_api *api, const Strongroom__BackupCatalog *catalog,
                         const struct sr_backup_target *from, Strongroom__V1__BackupTarget *target)
 {
-    uint64_t own = service->context->cluster_id;
+    uint64_t own = api->env->cluster_id;
     strongroom__v1__backup_target__init(target);
-    target->name = service_unconst(from->name);
-    target->url = service_unconst(from->url);
-    target->region = service_unconst(from->region);
+    target->name = api_unconst(from->name);
+    target->url = api_unconst(from->url);
+    target->region = api_unconst(from->region);
     target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
     target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
     target->prefix_id = sr_backup_prefix_id(catalog, from->name, own);
@@ -53,12 +53,12 @@ static void fill_target(const struct sr_service *service, const Strongroom__Back
     }
 }
 
-void api_backup_status(struct sr_service *service, struct sr_call *call,
+void api_backup_status(struct sr_api *api, struct sr_call *call,
                             ProtobufCMessage *message)
 {
     (void)message;
     Strongroom__V1__BackupStatusResponse response = STRONGROOM__V1__BACKUP_STATUS_RESPONSE__INIT;
-    response.catalog = load_catalog(service, call);
+    response.catalog = load_catalog(api, call);
     if (response.catalog == NULL) {
         return;
     }
@@ -68,62 +68,62 @@ void api_backup_status(struct sr_service *service, struct sr_call *call,
     }
     response.fingerprint = fingerprint;
     struct sr_backup_scheduler_view view;
-    get_view(service, &view);
+    get_view(api, &view);
     sr_check(view.count <= SR_BACKUP_TARGETS_MAX);
     Strongroom__V1__BackupTarget targets[SR_BACKUP_TARGETS_MAX];
     Strongroom__V1__BackupTarget *pointers[SR_BACKUP_TARGETS_MAX];
     for (unsigned i = 0; i < view.count; i++) {
-        fill_target(service, response.catalog, &view.targets[i], &targets[i]);
+        fill_target(api, response.catalog, &view.targets[i], &targets[i]);
         pointers[i] = &targets[i];
     }
     response.targets = pointers;
     response.n_targets = view.count;
     response.next_ms = view.next_ms;
-    service_reply(service, call, 0, &response.base);
+    api_reply(api, call, 0, &response.base);
     strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
-void api_backup_create(struct sr_service *service, struct sr_call *call,
+void api_backup_create(struct sr_api *api, struct sr_call *call,
                           ProtobufCMessage *message)
 {
     (void)message;
-    const struct sr_service_context *context = service->context;
+    const struct sr_api_env *env = api->env;
     struct sr_backup_scheduler_view view;
-    get_view(service, &view);
+    get_view(api, &view);
     if (view.count == 0) {
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
                      "strongroom: this node makes no backups: its configuration has no offsite "
                      "section");
         return;
     }
-    if (sr_store_catalog_epoch(context->store) == 0) {
+    if (sr_store_catalog_epoch(env->store) == 0) {
         sr_call_fail_api(call, SR_API_BACKUP_NO_CATALOG);
         return;
     }
     Strongroom__V1__BackupCreateResponse response = STRONGROOM__V1__BACKUP_CREATE_RESPONSE__INIT;
-    response.catalog = load_catalog(service, call);
+    response.catalog = load_catalog(api, call);
     if (response.catalog == NULL) {
         return;
     }
     char *names[SR_BACKUP_TARGETS_MAX];
     for (unsigned i = 0; i < view.count; i++) {
-        names[i] = service_unconst(view.targets[i].name);
+        names[i] = api_unconst(view.targets[i].name);
     }
     response.targets = names;
     response.n_targets = view.count;
     sr_log(SR_LOG_INFO, "audit", "asked for a snapshot", "actor=\"%s\"", call->actor);
-    int64_t revision = sr_store_revision(context->store);
-    context->start_backup(context->arg);
-    service_reply(service, call, revision, &response.base);
+    int64_t revision = sr_store_revision(env->store);
+    env->start_backup(env->arg);
+    api_reply(api, call, revision, &response.base);
     strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
 /* Whether this node has @target in its configuration. Then it would soon add it to the catalogue
  * again. True: the call has been answered. */
-static bool is_in_use(const struct sr_service *service, struct sr_call *call, const char *target)
+static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char *target)
 {
     struct sr_backup_scheduler_view view;
-    get_view(service, &view);
+    get_view(api, &view);
     for (unsigned i = 0; i < view.count; i++) {
         if (strcmp(view.targets[i].name, target) == 0) {
             char text[SR_BACKUP_NAME_BYTES_MAX + 128];
@@ -138,12 +138,12 @@ static bool is_in_use(const struct sr_service *service, struct sr_call *call, co
     return false;
 }
 
-void api_backup_remove_target(struct sr_service *service, struct sr_call *call,
+void api_backup_remove_target(struct sr_api *api, struct sr_call *call,
                              ProtobufCMessage *message)
 {
     const Strongroom__V1__BackupRemoveTargetRequest *request =
         (const Strongroom__V1__BackupRemoveTargetRequest *)message;
-    Strongroom__BackupCatalog *catalog = load_catalog(service, call);
+    Strongroom__BackupCatalog *catalog = load_catalog(api, call);
     if (catalog == NULL) {
         return;
     }
@@ -155,7 +155,7 @@ void api_backup_remove_target(struct sr_service *service, struct sr_call *call,
                      "strongroom: target: the catalogue has no target with this name");
         return;
     }
-    if (is_in_use(service, call, request->target)) {
+    if (is_in_use(api, call, request->target)) {
         return;
     }
     Strongroom__BackupRemoveTarget removal = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
@@ -168,5 +168,5 @@ void api_backup_remove_target(struct sr_service *service, struct sr_call *call,
     command.backup = &change;
     sr_log(SR_LOG_INFO, "audit", "asked to forget a target", "actor=\"%s\" target=%s", call->actor,
            request->target);
-    (void)service_propose(service, call, &command, SERVICE_WRITE);
+    (void)api_propose(api, call, &command, API_PENDING_WRITE);
 }

@@ -16,21 +16,21 @@
 /* In answers that are about no watcher, or about one that was not created. */
 #define NO_WATCH_ID (-1)
 
-static int64_t published_revision(const struct service_watches *watches)
+static int64_t published_revision(const struct api_watches *watches)
 {
-    return sr_store_revision(watches->service->context->store);
+    return sr_store_revision(watches->api->env->store);
 }
 
 /* ---- Requests: false when the client does not take the answer now ---- */
 
-static bool reject_watcher(struct service_watches *watches, struct watch_stream *stream,
+static bool reject_watcher(struct api_watches *watches, struct watch_stream *stream,
                            int64_t published, const char *reason)
 {
     Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
     response.watch_id = NO_WATCH_ID;
     response.created = true;
     response.canceled = true;
-    response.cancel_reason = service_unconst(reason);
+    response.cancel_reason = api_unconst(reason);
     return watch_send(watches, stream, published, &response);
 }
 
@@ -54,16 +54,16 @@ static bool is_empty(const struct sr_interval *interval)
            sr_bytes_compare(interval->begin, interval->end) >= 0;
 }
 
-static bool has_space(const struct service_watches *watches, const struct sr_interval *interval)
+static bool has_space(const struct api_watches *watches, const struct sr_interval *interval)
 {
-    const struct sr_watch_metrics *metrics = watches->service->context->watch_metrics;
+    const struct sr_watch_metrics *metrics = watches->api->env->watch_metrics;
     return sr_gauge_read(&metrics->watchers) < (int64_t)sr_budget(SR_BUDGET_WATCHERS) &&
            sr_gauge_read(&metrics->key_bytes) +
                    (int64_t)(interval->begin.size + interval->end.size) <=
                (int64_t)sr_budget(SR_BUDGET_WATCHED_KEYS);
 }
 
-static bool create_watcher(struct service_watches *watches, struct watch_stream *stream,
+static bool create_watcher(struct api_watches *watches, struct watch_stream *stream,
                            const Etcdserverpb__WatchCreateRequest *request)
 {
     int64_t published = published_revision(watches);
@@ -103,7 +103,7 @@ static bool create_watcher(struct service_watches *watches, struct watch_stream 
     return true;
 }
 
-static bool cancel_watcher(struct service_watches *watches, struct watch_stream *stream, int64_t id)
+static bool cancel_watcher(struct api_watches *watches, struct watch_stream *stream, int64_t id)
 {
     struct watcher *watcher = watcher_find(watches, stream, id);
     if (watcher == NULL) {
@@ -121,16 +121,16 @@ static bool cancel_watcher(struct service_watches *watches, struct watch_stream 
 
 /* Tell how far all watchers of the call are, if all are in sync. Otherwise say nothing: the client
  * asks again. */
-static bool send_progress(struct service_watches *watches, struct watch_stream *stream)
+static bool send_progress(struct api_watches *watches, struct watch_stream *stream)
 {
     watches->has_new_events = true;
-    service_watches_turn(watches->service);
+    api_watches_poll(watches->api);
     int64_t revision = watch_live_revision(watches);
     if (watch_is_blocked(stream, NULL)) {
         return false;
     }
     for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = at->next) {
-        if (!watcher_is_synced(sr_container(at, struct watcher, of_stream), revision)) {
+        if (!watcher_is_synced(sr_container(at, struct watcher, stream_link), revision)) {
             return true;
         }
     }
@@ -139,11 +139,11 @@ static bool send_progress(struct service_watches *watches, struct watch_stream *
     return sr_list_is_empty(&stream->watchers) || watch_send(watches, stream, revision, &response);
 }
 
-static bool take_request(struct service_watches *watches, struct watch_stream *stream,
+static bool handle_request(struct api_watches *watches, struct watch_stream *stream,
                          const Etcdserverpb__WatchRequest *request)
 {
     struct sr_consensus_info info;
-    sr_consensus_info(watches->service->context->consensus, &info);
+    sr_consensus_info(watches->api->env->consensus, &info);
     watches->term = info.term;
     if (!watch_admits(watches, stream) || watch_is_blocked(stream, NULL)) {
         return false;
@@ -162,46 +162,46 @@ static bool take_request(struct service_watches *watches, struct watch_stream *s
 
 /* ---- The call ---- */
 
-static struct watch_stream *stream_of(struct service_stream *stream)
+static struct watch_stream *stream_of(struct api_stream *stream)
 {
     return sr_container(stream, struct watch_stream, stream);
 }
 
-static bool on_message(struct sr_service *service, struct service_stream *stream,
+static bool on_message(struct sr_api *api, struct api_stream *stream,
                        ProtobufCMessage *message)
 {
     struct watch_stream *watch = stream_of(stream);
     watch->has_deferred =
         watch->first.size > 0 ||
-        !take_request(service->watches, watch, (const Etcdserverpb__WatchRequest *)message);
+        !handle_request(api->watches, watch, (const Etcdserverpb__WatchRequest *)message);
     return !watch->has_deferred;
 }
 
 /* A tenth more at random: those that began together do not stay together. */
-static uint64_t progress_interval_ns(const struct service_watches *watches)
+static uint64_t progress_interval_ns(const struct api_watches *watches)
 {
-    uint64_t interval_ns = watches->service->context->watch_progress_ms * UINT64_C(1000000);
+    uint64_t interval_ns = watches->api->env->watch_progress_interval_ms * UINT64_C(1000000);
     uint64_t random = 0;
     sr_random_bytes(&random, sizeof(random));
     return interval_ns + random % (interval_ns / 10 + 1);
 }
 
-static void on_half_close(struct sr_service *service, struct service_stream *stream)
+static void on_half_close(struct sr_api *api, struct api_stream *stream)
 {
-    (void)service;
+    (void)api;
     stream_of(stream)->is_half_closed = true;
 }
 
 /* Whether nothing can come any more: the client sends no more requests, and the watchers that it
  * had are cancelled. etcd leaves such a call open. But a client that only reads, as with JSON, may
  * take a call that stays open for a watch that works. */
-static bool is_over(const struct watch_stream *stream)
+static bool is_finished(const struct watch_stream *stream)
 {
-    if (!stream->is_half_closed || !stream->has_cancelled) {
+    if (!stream->is_half_closed || !stream->has_canceled) {
         return false;
     }
     for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = at->next) {
-        if (sr_container(at, struct watcher, of_stream)->state != WATCHER_GIVEN_UP) {
+        if (sr_container(at, struct watcher, stream_link)->state != WATCHER_ABORTED) {
             return false;
         }
     }
@@ -209,62 +209,62 @@ static bool is_over(const struct watch_stream *stream)
 }
 
 /* Go clients give up on UNAUTHENTICATED. On UNAVAILABLE they log in again and resume. */
-static void fail_denied(struct sr_service *service, struct watch_stream *watch)
+static void fail_denied(struct sr_api *api, struct watch_stream *watch)
 {
     struct sr_call *call = watch->stream.call;
     if (watch->denied != SR_API_INVALID_TOKEN) {
-        service_stream_fail(service, &watch->stream, watch->denied);
+        api_stream_fail(api, &watch->stream, watch->denied);
         return;
     }
-    service_stream_cancel(service, &watch->stream);
+    api_stream_cancel(api, &watch->stream);
     sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                  "strongroom: the auth token of this call is no longer valid: log in again");
 }
 
-static void on_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     struct watch_stream *watch = stream_of(stream);
-    if (watch_lacks_audit(service->watches, watch)) {
+    if (watch_needs_audit(api->watches, watch)) {
         watch->denied = SR_API_LEADER_CHANGED; /* which makes every client watch again */
     }
-    watch_check_token(service->watches, watch);
+    watch_check_token(api->watches, watch);
     if (watch->denied != SR_API_NONE) {
-        fail_denied(service, watch);
+        fail_denied(api, watch);
         return;
     }
-    if (is_over(watch)) {
+    if (is_finished(watch)) {
         watch->idle_ns = watch->idle_ns == 0 ? now_ns : watch->idle_ns;
         if (now_ns - watch->idle_ns >= IDLE_NS) {
-            service_stream_end(service, stream);
+            api_stream_end(api, stream);
         }
         return;
     }
     if (watch->progress_ns == 0) {
-        watch->progress_ns = now_ns + progress_interval_ns(service->watches);
+        watch->progress_ns = now_ns + progress_interval_ns(api->watches);
     } else if (now_ns >= watch->progress_ns) {
-        watch->progress_ns = now_ns + progress_interval_ns(service->watches);
-        watch_progress_periodic(service->watches, watch);
+        watch->progress_ns = now_ns + progress_interval_ns(api->watches);
+        watch_progress_periodic(api->watches, watch);
     }
-    watch_progress_compacted(service->watches, watch);
-    watch_unblock(service->watches, watch); /* comes last: it may end the call */
+    watch_progress_compacted(api->watches, watch);
+    watch_unblock(api->watches, watch); /* comes last: it may end the call */
 }
 
-static void on_free(struct sr_service *service, struct service_stream *stream)
+static void on_free(struct sr_api *api, struct api_stream *stream)
 {
     struct watch_stream *watch = stream_of(stream);
     while (!sr_list_is_empty(&watch->watchers)) {
-        watcher_free(service->watches,
-                     sr_container(watch->watchers.next, struct watcher, of_stream));
+        watcher_free(api->watches,
+                     sr_container(watch->watchers.next, struct watcher, stream_link));
     }
     sr_list_remove(&watch->all);
     sr_list_remove(&watch->blocked);
-    sr_gauge_add(&service->context->watch_metrics->streams, -1);
+    sr_gauge_add(&api->env->watch_metrics->streams, -1);
     sr_buf_close(&watch->first);
     sr_free(watch);
 }
 
 /* Keep the first request while it waits for this node to catch up: only further ones come again. */
-static bool keep_first(struct watch_stream *watch)
+static bool save_first(struct watch_stream *watch)
 {
     const struct sr_call *call = watch->stream.call;
     if (call->state != NULL) {
@@ -273,45 +273,45 @@ static bool keep_first(struct watch_stream *watch)
     return call->state != NULL;
 }
 
-void watch_take_first(struct service_watches *watches, struct watch_stream *watch)
+void watch_handle_first(struct api_watches *watches, struct watch_stream *watch)
 {
-    struct sr_arena *arena = &watches->service->arena;
+    struct sr_arena *arena = &watches->api->arena;
     const Etcdserverpb__WatchRequest *request =
         (const Etcdserverpb__WatchRequest *)sr_message_unpack(
             &etcdserverpb__watch_request__descriptor, arena, watch->first.data, watch->first.size,
             NULL);
-    bool is_taken = request != NULL && take_request(watches, watch, request);
-    if (!is_taken && watch->stream.call->state != NULL) {
+    bool accepted = request != NULL && handle_request(watches, watch, request);
+    if (!accepted && watch->stream.call->state != NULL) {
         sr_arena_reset(arena);
         return; /* now it waits for its entry in the audit log */
     }
     sr_buf_close(&watch->first);
     if (watch->denied != SR_API_NONE) {
-        fail_denied(watches->service, watch);
-    } else if (!is_taken) {
-        service_stream_fail(watches->service, &watch->stream, SR_API_TOO_MANY_REQUESTS);
+        fail_denied(watches->api, watch);
+    } else if (!accepted) {
+        api_stream_fail(watches->api, &watch->stream, SR_API_TOO_MANY_REQUESTS);
     } else {
         sr_call_resume(watch->stream.call); /* further requests have waited meanwhile */
     }
     sr_arena_reset(arena);
 }
 
-void service_watch(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+void api_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct service_stream_kind kind = {
+    static const struct api_stream_kind kind = {
         .message = on_message, .half_close = on_half_close, .tick = on_tick, .free = on_free};
     struct watch_stream *watch = sr_zalloc(sizeof(*watch));
-    watch->compacted = sr_store_compact_revision(service->context->store);
-    watch->audit_epoch = service_audit_record(service)->policy_epoch;
+    watch->compacted = sr_store_compact_revision(api->env->store);
+    watch->audit_epoch = api_audit_state(api)->policy_epoch;
     sr_list_init(&watch->all);
     sr_list_init(&watch->blocked);
     sr_list_init(&watch->watchers);
     sr_list_init(&watch->waiting);
-    service_stream_begin(service, &watch->stream, call, &kind);
-    sr_list_append(&service->watches->streams, &watch->all);
-    sr_gauge_add(&service->context->watch_metrics->streams, 1);
-    if (!take_request(service->watches, watch, (const Etcdserverpb__WatchRequest *)message) &&
-        !keep_first(watch) && watch->denied == SR_API_NONE) {
-        service_stream_fail(service, &watch->stream, SR_API_TOO_MANY_REQUESTS);
+    api_stream_open(api, &watch->stream, call, &kind);
+    sr_list_append(&api->watches->streams, &watch->all);
+    sr_gauge_add(&api->env->watch_metrics->streams, 1);
+    if (!handle_request(api->watches, watch, (const Etcdserverpb__WatchRequest *)message) &&
+        !save_first(watch) && watch->denied == SR_API_NONE) {
+        api_stream_fail(api, &watch->stream, SR_API_TOO_MANY_REQUESTS);
     }
 }

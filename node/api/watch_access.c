@@ -30,114 +30,114 @@ static void format_rejection(enum sr_api_error error, char out[WATCH_REJECTION_M
 /* ---- Creating ---- */
 
 /* The node has caught up: the client's request comes again, and now a refusal counts. */
-static void resume_request(struct sr_service *service, struct sr_call *call, uint64_t tag,
+static void resume_request(struct sr_api *api, struct sr_call *call, uint64_t tag,
                       struct sr_result *result)
 {
 
-    struct service_stream *stream = call->stream;
+    struct api_stream *stream = call->stream;
     if (result->error != SR_API_NONE) {
-        service_stream_fail(service, stream, result->error);
+        api_stream_fail(api, stream, result->error);
         return;
     }
     struct watch_stream *watch = sr_container(stream, struct watch_stream, stream);
     watch->is_caught_up = true;
     watch->is_recorded = tag == 1;
     if (watch->first.size > 0) {
-        watch_take_first(service->watches, watch);
+        watch_handle_first(api->watches, watch);
     } else {
-        (void)watch_admits(service->watches, watch); /* the first request may have been empty */
+        (void)watch_admits(api->watches, watch); /* the first request may have been empty */
         sr_call_resume(call);
     }
 }
 
 /* False: too many calls wait already. */
-static bool catch_up(struct sr_service *service, struct watch_stream *stream)
+static bool catch_up(struct sr_api *api, struct watch_stream *stream)
 {
     struct sr_call *call = stream->stream.call;
     if (call->state != NULL) {
         return true; /* it does so already */
     }
-    struct service_pending *pending = service_pending_add(service, call, API_PENDING_CATCH_UP);
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_CATCH_UP);
     if (pending == NULL) {
         return false;
     }
-    pending->then = resume_request;
+    pending->resume = resume_request;
     pending->tag = 0;
-    api_read_index(service, pending);
+    api_read_index(api, pending);
     return true;
 }
 
-bool watch_admits(struct service_watches *watches, struct watch_stream *stream)
+bool watch_admits(struct api_watches *watches, struct watch_stream *stream)
 {
     if (!stream->stream.call->is_anonymous || stream->was_admitted) {
         return true;
     }
-    enum sr_api_error error = service_admit_anonymous(watches->service, stream->stream.call);
+    enum sr_api_error error = api_admit_anonymous(watches->api, stream->stream.call);
     stream->was_admitted = error == SR_API_NONE;
-    if (error != SR_API_NONE && (stream->is_caught_up || !catch_up(watches->service, stream))) {
+    if (error != SR_API_NONE && (stream->is_caught_up || !catch_up(watches->api, stream))) {
         stream->denied = error;
     }
     return stream->was_admitted;
 }
 
 /* Begin a note for the audit log. Returns the user. */
-static const char *describe_watcher(struct sr_service *service, const struct sr_call *call,
+static const char *describe_watcher(struct sr_api *api, const struct sr_call *call,
                                     const struct sr_interval *interval, int64_t start_revision)
 {
-    const char *user = service_audit_describe(service, call, NULL);
-    sr_audit_keys_add(&service->audit->description.keys, SR_AUDIT_READ, interval->begin,
+    const char *user = api_audit_describe(api, call, NULL);
+    sr_audit_keys_add(&api->audit->description.keys, SR_AUDIT_READ, interval->begin,
                       interval->end);
-    sr_audit_detail(&service->audit->description, "start_revision", "%lld",
+    sr_audit_detail(&api->audit->description, "start_revision", "%lld",
                     (long long)start_revision);
     return user;
 }
 
-static enum watch_permission record_watcher(struct sr_service *service, struct sr_call *call,
+static enum watch_permission record_watcher(struct sr_api *api, struct sr_call *call,
                                             const struct sr_interval *interval,
                                             int64_t start_revision, const char **ret_reason)
 {
     if (call->state != NULL) {
-        return WATCH_LATER;
+        return WATCH_DEFERRED;
     }
-    const char *user = describe_watcher(service, call, interval, start_revision);
-    enum sr_api_error error = service_audit_takes_read(service, call)
-                                  ? service_audit_await(service, call, user, resume_request)
+    const char *user = describe_watcher(api, call, interval, start_revision);
+    enum sr_api_error error = api_audit_charge_read(api, call)
+                                  ? api_audit_await(api, call, user, resume_request)
                                   : SR_API_NO_SPACE;
     *ret_reason = sr_api_error_text(error);
-    return error == SR_API_NONE ? WATCH_LATER : WATCH_REJECTED;
+    return error == SR_API_NONE ? WATCH_DEFERRED : WATCH_REJECTED;
 }
 
-enum watch_permission watch_authorize(struct service_watches *watches, struct watch_stream *stream,
+enum watch_permission watch_authorize(struct api_watches *watches, struct watch_stream *stream,
                                 const struct sr_interval *interval, int64_t start_revision,
                                 const char **ret_reason)
 {
-    struct sr_service *service = watches->service;
-    service_access_catch_up(service);
-    enum sr_api_error error = service_permits(service, stream->stream.call, SR_RIGHT_READ,
+    struct sr_api *api = watches->api;
+    api_access_refresh(api);
+    enum sr_api_error error = api_permits(api, stream->stream.call, SR_RIGHT_READ,
                                               interval->begin, interval->end);
     if (error == SR_API_AUTH_PENDING || (error == SR_API_INVALID_TOKEN && stream->was_admitted)) {
         stream->denied = error;
-        return WATCH_LATER;
+        return WATCH_DEFERRED;
     }
     stream->was_admitted |= error == SR_API_NONE || error == SR_API_PERMISSION_DENIED;
     bool is_final = stream->is_caught_up;
     bool is_recorded = stream->is_recorded;
     stream->is_caught_up = false;
     stream->is_recorded = false;
-    if (error != SR_API_NONE && !is_final && catch_up(service, stream)) {
-        return WATCH_LATER;
+    if (error != SR_API_NONE && !is_final && catch_up(api, stream)) {
+        return WATCH_DEFERRED;
     }
     struct sr_call *call = stream->stream.call;
-    if (error == SR_API_NONE && !is_recorded && service_audit_covers(service, interval)) {
-        if (!service_audit_is_on(service)) {
-            stream->denied = SR_API_CLUSTER_UNKNOWN; /* the client tries again */
-            return WATCH_LATER;
+    if (error == SR_API_NONE && !is_recorded && api_audit_covers(api, interval)) {
+        if (!api_audit_is_on(api)) {
+            stream->denied = SR_API_MEMBERSHIP_UNKNOWN; /* the client tries again */
+            return WATCH_DEFERRED;
         }
-        return record_watcher(service, call, interval, start_revision, ret_reason);
+        return record_watcher(api, call, interval, start_revision, ret_reason);
     }
-    if (error != SR_API_NONE && service_audit_is_on(service)) {
-        api_audit_rejected(service, call,
-                              describe_watcher(service, call, interval, start_revision),
+    if (error != SR_API_NONE && api_audit_is_on(api)) {
+        api_audit_rejected(api, call,
+                              describe_watcher(api, call, interval, start_revision),
                               sr_audit_outcome(error));
     }
     if (error != SR_API_NONE) {
@@ -150,73 +150,73 @@ enum watch_permission watch_authorize(struct service_watches *watches, struct wa
 
 /* ---- Later ---- */
 
-void watch_check_token(struct service_watches *watches, struct watch_stream *stream)
+void watch_check_token(struct api_watches *watches, struct watch_stream *stream)
 {
     Strongroom__Caller caller;
     const struct sr_call *call = stream->stream.call;
-    service_access_catch_up(watches->service);
+    api_access_refresh(watches->api);
     if (stream->was_admitted && call->token[0] != 0 &&
-        service_identify(watches->service, call, &caller) == SR_API_INVALID_TOKEN) {
+        api_identify(watches->api, call, &caller) == SR_API_INVALID_TOKEN) {
         stream->denied = SR_API_INVALID_TOKEN;
     }
 }
 
 /* Cancel what the user of @stream may not watch any more. */
-static void check_stream(struct service_watches *watches, struct watch_stream *stream)
+static void check_stream(struct api_watches *watches, struct watch_stream *stream)
 {
-    struct sr_service *service = watches->service;
+    struct sr_api *api = watches->api;
     Strongroom__Caller caller;
-    enum sr_api_error nobody = service_identify(service, stream->stream.call, &caller);
-    if (nobody == SR_API_INVALID_TOKEN && stream->was_admitted) {
-        stream->denied = nobody;
+    enum sr_api_error auth_error = api_identify(api, stream->stream.call, &caller);
+    if (auth_error == SR_API_INVALID_TOKEN && stream->was_admitted) {
+        stream->denied = auth_error;
         return;
     }
     struct sr_list *next = NULL;
     for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = next) {
-        struct watcher *watcher = sr_container(at, struct watcher, of_stream);
+        struct watcher *watcher = sr_container(at, struct watcher, stream_link);
         const struct sr_interval interval = watch_set_interval(watcher->set);
         next = at->next;
-        if (watcher->state == WATCHER_GIVEN_UP ||
-            (nobody == SR_API_NONE && sr_access_permits(service->access, caller.user, SR_RIGHT_READ,
+        if (watcher->state == WATCHER_ABORTED ||
+            (auth_error == SR_API_NONE && sr_access_permits(api->access, caller.user, SR_RIGHT_READ,
                                                         interval.begin, interval.end))) {
             continue;
         }
-        enum sr_api_error error = nobody != SR_API_NONE ? nobody : SR_API_PERMISSION_DENIED;
+        enum sr_api_error error = auth_error != SR_API_NONE ? auth_error : SR_API_PERMISSION_DENIED;
         format_rejection(error, watches->rejection);
-        watcher_give_up(watches, watcher, 0, watches->rejection);
-        if (watcher->state != WATCHER_GIVEN_UP) { /* its client does not take the message */
+        watcher_abort(watches, watcher, 0, watches->rejection);
+        if (watcher->state != WATCHER_ABORTED) { /* its client does not take the message */
             stream->denied = error;
             return;
         }
     }
 }
 
-void watch_check_users(struct service_watches *watches)
+void watch_check_users(struct api_watches *watches)
 {
-    service_access_catch_up(watches->service);
-    const Strongroom__AuthState *record = sr_access_auth_state(watches->service->access);
-    if (record->epoch == watches->users_epoch) {
+    api_access_refresh(watches->api);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(watches->api->access);
+    if (auth_state->epoch == watches->users_epoch) {
         return;
     }
-    watches->users_epoch = record->epoch;
+    watches->users_epoch = auth_state->epoch;
     struct sr_list *next = NULL;
-    for (struct sr_list *at = watches->streams.next; record->enabled && at != &watches->streams;
+    for (struct sr_list *at = watches->streams.next; auth_state->enabled && at != &watches->streams;
          at = next) {
         next = at->next;
         check_stream(watches, sr_container(at, struct watch_stream, all));
     }
 }
 
-bool watch_lacks_audit(struct service_watches *watches, struct watch_stream *stream)
+bool watch_needs_audit(struct api_watches *watches, struct watch_stream *stream)
 {
-    uint64_t epoch = service_audit_record(watches->service)->policy_epoch;
-    bool lacks = false;
+    uint64_t epoch = api_audit_state(watches->api)->policy_epoch;
+    bool needs_audit = false;
     for (struct sr_list *at = stream->watchers.next;
-         !lacks && stream->audit_epoch != epoch && at != &stream->watchers; at = at->next) {
-        const struct watcher *watcher = sr_container(at, struct watcher, of_stream);
+         !needs_audit && stream->audit_epoch != epoch && at != &stream->watchers; at = at->next) {
+        const struct watcher *watcher = sr_container(at, struct watcher, stream_link);
         const struct sr_interval interval = watch_set_interval(watcher->set);
-        lacks = service_audit_covers(watches->service, &interval);
+        needs_audit = api_audit_covers(watches->api, &interval);
     }
     stream->audit_epoch = epoch;
-    return lacks;
+    return needs_audit;
 }

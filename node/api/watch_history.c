@@ -19,90 +19,90 @@
 #define FRAGMENT_BYTES ((size_t)SR_MESSAGE_BYTES_MAX)
 
 /* A slice that is being read. */
-struct slice {
-    struct service_watches *watches;
+struct batch {
+    struct api_watches *watches;
     struct watcher *watcher;
-    int64_t until; /* the revision of the view */
+    int64_t view_revision; /* the revision of the view */
     struct sr_buf body;
     int64_t revision;          /* of the last event in the body; 0: it is empty */
-    size_t whole;              /* so many bytes of the body are whole revisions ... */
-    struct sr_event_position then; /* ... and the watcher goes on here when it has had them */
+    size_t complete_bytes;              /* so many bytes of the body are whole revisions ... */
+    struct sr_event_position resume; /* ... and the watcher goes on here when it has had them */
     size_t events;
 };
 
-void watch_history_forget(struct service_watches *watches, const struct watcher *watcher)
+void watch_history_discard(struct api_watches *watches, const struct watcher *watcher)
 {
     if (watches->long_read.watcher != watcher) {
         return;
     }
     watches->long_read.watcher = NULL;
     sr_buf_close(&watches->long_read.body);
-    (void)sr_call_gather(watcher->stream->stream.call, 0);
+    (void)sr_call_reserve(watcher->stream->stream.call, 0);
     while (!sr_list_is_empty(&watches->stalled)) {
         struct sr_list *item = watches->stalled.next;
         sr_list_remove(item);
-        sr_list_append(&watches->behind, item);
-        service_go_on(watches->service);
+        sr_list_append(&watches->unsynced, item);
+        api_schedule_poll(watches->api);
     }
 }
 
 /* Send the first @size bytes of the body. False: the client does not take them now. */
-static bool send_events(struct slice *slice, size_t size, bool is_fragment)
+static bool send_events(struct batch *batch, size_t size, bool is_fragment)
 {
-    struct sr_buf *message = service_reply_buffer(slice->watches->service);
-    sr_buf_append(message, slice->body.data, size);
-    if (!watch_send_events(slice->watches, slice->watcher, slice->until, message, is_fragment)) {
+    struct sr_buf *message = api_reply_buffer(batch->watches->api);
+    sr_buf_append(message, batch->body.data, size);
+    if (!watch_send_events(batch->watches, batch->watcher, batch->view_revision, message, is_fragment)) {
         return false;
     }
-    sr_buf_consume(&slice->body, size);
-    sr_count(&slice->watches->service->context->watch_metrics->events, slice->events);
-    slice->events = 0;
+    sr_buf_consume(&batch->body, size);
+    sr_count(&batch->watches->api->env->watch_metrics->events, batch->events);
+    batch->events = 0;
     return true;
 }
 
-/* Pack the current event of @feed. SR_LIMIT: the client does not take what came before it. */
-static int add_event(struct slice *slice, struct sr_feed *feed, struct sr_event_position before,
+/* Pack the current event of @iter. SR_LIMIT: the client does not take what came before it. */
+static int add_event(struct batch *batch, struct sr_event_iter *iter, struct sr_event_position before,
                      struct sr_err *err)
 {
-    struct watcher *watcher = slice->watcher;
-    size_t size = slice->body.size;
-    int status = sr_feed_pack(feed, &slice->body, watcher->with_previous, err);
-    if (status == SR_OK && watcher->fragments && size > 0 && slice->body.size > FRAGMENT_BYTES) {
-        if (!send_events(slice, size, true)) {
+    struct watcher *watcher = batch->watcher;
+    size_t size = batch->body.size;
+    int status = sr_event_iter_pack(iter, &batch->body, watcher->with_previous, err);
+    if (status == SR_OK && watcher->fragments && size > 0 && batch->body.size > FRAGMENT_BYTES) {
+        if (!send_events(batch, size, true)) {
             return SR_LIMIT;
         }
         watcher->position = before;
-        slice->whole = 0;
+        batch->complete_bytes = 0;
     }
-    slice->events++;
+    batch->events++;
     return status;
 }
 
 /* Read until the message is full (SR_OK), no work is left (SR_AGAIN), or there is nothing more
  * (SR_NOT_FOUND). */
-static int read_events(struct slice *slice, struct sr_feed *feed, struct sr_err *err)
+static int read_events(struct batch *batch, struct sr_event_iter *iter, struct sr_err *err)
 {
-    size_t work = SR_READ_SLICE_KEYS;
+    size_t work = SR_READ_BATCH_KEYS;
     size_t revisions = 0;
     for (;;) {
-        struct sr_feed_event event;
-        struct sr_event_position before = sr_event_position(feed);
-        int status = sr_feed_next(feed, &work, &event, err);
+        struct sr_watch_event event;
+        struct sr_event_position before = sr_event_position(iter);
+        int status = sr_event_iter_next(iter, &work, &event, err);
         if (status != SR_OK) {
             return status;
         }
-        if (!watcher_wants(slice->watcher, &event)) {
+        if (!watcher_wants(batch->watcher, &event)) {
             continue;
         }
-        if (event.revision != slice->revision) {
-            slice->whole = slice->body.size;
-            slice->then = (struct sr_event_position){.revision = event.revision};
-            if (revisions++ == REVISIONS_MAX || slice->whole >= BATCH_BYTES) {
+        if (event.revision != batch->revision) {
+            batch->complete_bytes = batch->body.size;
+            batch->resume = (struct sr_event_position){.revision = event.revision};
+            if (revisions++ == REVISIONS_MAX || batch->complete_bytes >= BATCH_BYTES) {
                 return SR_OK;
             }
-            slice->revision = event.revision;
+            batch->revision = event.revision;
         }
-        status = add_event(slice, feed, before, err);
+        status = add_event(batch, iter, before, err);
         if (status != SR_OK) {
             return status;
         }
@@ -112,94 +112,94 @@ static int read_events(struct slice *slice, struct sr_feed *feed, struct sr_err 
 /* ---- What becomes of a slice ---- */
 
 /* Keep what there is of a revision, and go on with it in the next turn. */
-static void keep_body(struct slice *slice, struct sr_event_position next)
+static void save_partial(struct batch *batch, struct sr_event_position next)
 {
-    struct service_watches *watches = slice->watches;
-    struct watcher *watcher = slice->watcher;
-    if (slice->body.size > SR_RESPONSE_BYTES_MAX ||
-        slice->body.size > sr_budget(SR_BUDGET_RESPONSES)) {
-        watcher_give_up(watches, watcher, 0,
+    struct api_watches *watches = batch->watches;
+    struct watcher *watcher = batch->watcher;
+    if (batch->body.size > SR_RESPONSE_BYTES_MAX ||
+        batch->body.size > sr_budget(SR_BUDGET_RESPONSES)) {
+        watcher_abort(watches, watcher, 0,
                         "strongroom: one revision has more events than a message can hold: "
                         "ask for fragments");
         return;
     }
-    sr_list_remove(&watcher->turn);
+    sr_list_remove(&watcher->link);
     if (watches->long_read.watcher != NULL && watches->long_read.watcher != watcher) {
-        sr_list_append(&watches->stalled, &watcher->turn);
+        sr_list_append(&watches->stalled, &watcher->link);
         return;
     }
-    if (!sr_call_gather(watcher->stream->stream.call, slice->body.size)) {
+    if (!sr_call_reserve(watcher->stream->stream.call, batch->body.size)) {
         watch_block(watches, watcher->stream); /* until others need less memory */
-        watcher_fall_behind(watches, watcher);
+        watcher_set_unsynced(watches, watcher);
         return;
     }
-    sr_list_append(&watches->behind, &watcher->turn);
+    sr_list_append(&watches->unsynced, &watcher->link);
     watches->long_read.watcher = watcher;
-    watches->long_read.body = slice->body;
+    watches->long_read.body = batch->body;
     watches->long_read.next = next;
-    slice->body = (struct sr_buf){0};
+    batch->body = (struct sr_buf){0};
 }
 
-static void settle_slice(struct slice *slice, int status, struct sr_event_position next)
+static void finish_batch(struct batch *batch, int status, struct sr_event_position next)
 {
-    struct service_watches *watches = slice->watches;
-    struct watcher *watcher = slice->watcher;
-    if (status == SR_NOT_FOUND || (status == SR_AGAIN && next.revision > slice->revision)) {
-        slice->whole = slice->body.size;
-        slice->then = next;
+    struct api_watches *watches = batch->watches;
+    struct watcher *watcher = batch->watcher;
+    if (status == SR_NOT_FOUND || (status == SR_AGAIN && next.revision > batch->revision)) {
+        batch->complete_bytes = batch->body.size;
+        batch->resume = next;
     }
-    if (slice->whole == 0 && slice->body.size > 0) {
-        keep_body(slice, next);
+    if (batch->complete_bytes == 0 && batch->body.size > 0) {
+        save_partial(batch, next);
         return;
     }
-    if (slice->whole > 0 && !send_events(slice, slice->whole, false)) {
-        watcher_fall_behind(watches, watcher); /* it waits for its client */
+    if (batch->complete_bytes > 0 && !send_events(batch, batch->complete_bytes, false)) {
+        watcher_set_unsynced(watches, watcher); /* it waits for its client */
         return;
     }
-    watcher->position = slice->then;
-    if (watcher->position.revision > slice->until) {
-        watcher_go_live(watches, watcher, slice->until);
+    watcher->position = batch->resume;
+    if (watcher->position.revision > batch->view_revision) {
+        watcher_set_live(watches, watcher, batch->view_revision);
     } else {
-        watcher_fall_behind(watches, watcher); /* its next turn comes after those of the others */
+        watcher_set_unsynced(watches, watcher); /* its next turn comes after those of the others */
     }
 }
 
-void watch_history_read(struct service_watches *watches, struct sr_view *view)
+void watch_history_read(struct api_watches *watches, struct sr_view *view)
 {
-    struct watcher *watcher = sr_container(watches->behind.next, struct watcher, turn);
+    struct watcher *watcher = sr_container(watches->unsynced.next, struct watcher, link);
     if (watch_is_blocked(watcher->stream, watcher)) {
-        watcher_fall_behind(watches, watcher);
+        watcher_set_unsynced(watches, watcher);
         return;
     }
     if (watcher->position.revision < sr_view_compact_revision(view)) {
-        watcher_give_up(watches, watcher, sr_view_compact_revision(view), "");
+        watcher_abort(watches, watcher, sr_view_compact_revision(view), "");
         return;
     }
-    struct slice slice = {.watches = watches,
+    struct batch batch = {.watches = watches,
                           .watcher = watcher,
-                          .until = sr_view_revision(view),
-                          .then = watcher->position};
+                          .view_revision = sr_view_revision(view),
+                          .resume = watcher->position};
     struct sr_event_position next = watcher->position;
     if (watches->long_read.watcher == watcher) {
-        slice.body = watches->long_read.body;
+        batch.body = watches->long_read.body;
         watches->long_read.body = (struct sr_buf){0};
         next = watches->long_read.next;
-        slice.revision = next.revision;
+        batch.revision = next.revision;
     }
     struct sr_err err = {0};
     const struct sr_interval interval = watch_set_interval(watcher->set);
-    struct sr_feed *feed = sr_feed_open(view, next, &interval);
-    int status = read_events(&slice, feed, &err);
-    next = sr_event_position(feed);
-    sr_feed_close(feed);
+    struct sr_event_iter *iter = sr_event_iter_open(view, next, &interval);
+    int status = read_events(&batch, iter, &err);
+    next = sr_event_position(iter);
+    sr_event_iter_close(iter);
     if (status == SR_OK || status == SR_AGAIN || status == SR_NOT_FOUND) {
-        settle_slice(&slice, status, next);
+        finish_batch(&batch, status, next);
     } else if (status == SR_LIMIT) {
-        watcher_fall_behind(watches, watcher); /* it waits for its client */
+        watcher_set_unsynced(watches, watcher); /* it waits for its client */
     } else {
         sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);
-        sr_list_remove(&watcher->turn); /* no further turn: the next tick ends all calls */
-        sr_list_append(&watches->stalled, &watcher->turn);
+        sr_list_remove(&watcher->link); /* no further turn: the next tick ends all calls */
+        sr_list_append(&watches->stalled, &watcher->link);
     }
-    sr_buf_wipe(&slice.body);
+    sr_buf_wipe(&batch.body);
 }

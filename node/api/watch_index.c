@@ -13,7 +13,7 @@
 /* Most sets are of one key, and there may be hundreds of thousands: so these are small. */
 struct key_set {
     struct watch_set set;
-    struct table_item item;
+    struct sr_hashmap_item item;
     uint8_t key[];
 };
 
@@ -46,13 +46,13 @@ void watch_index_init(struct watch_index *index)
 void watch_index_close(struct watch_index *index)
 {
     sr_check(index->ranges == NULL);
-    table_close(&index->keys);
+    sr_hashmap_close(&index->keys);
 }
 
 static struct watch_set *find_key(const struct watch_index *index, struct sr_bytes key)
 {
-    struct table_item *item = table_first(&index->keys, sr_siphash(index->hash_key, key));
-    for (; item != NULL; item = table_next(item)) {
+    struct sr_hashmap_item *item = sr_hashmap_first(&index->keys, sr_siphash(index->hash_key, key));
+    for (; item != NULL; item = sr_hashmap_next(item)) {
         struct watch_set *set = &sr_container(item, struct key_set, item)->set;
         if (sr_bytes_equal(watch_set_interval(set).begin, key)) {
             return set;
@@ -78,7 +78,7 @@ static struct watch_set *add_key(struct watch_index *index, struct sr_bytes key)
     memcpy(one->key, key.data, key.size);
     one->set.key_size = (uint32_t)key.size;
     one->item.hash = sr_siphash(index->hash_key, key);
-    table_add(&index->keys, &one->item);
+    sr_hashmap_add(&index->keys, &one->item);
     return &one->set;
 }
 
@@ -115,7 +115,7 @@ void watch_index_release(struct watch_index *index, struct watch_set *set)
     }
     sr_check(sr_list_is_empty(&set->live));
     if (set->key_size > 0) {
-        table_remove(&index->keys, &sr_container(set, struct key_set, set)->item);
+        sr_hashmap_remove(&index->keys, &sr_container(set, struct key_set, set)->item);
     } else {
         interval_tree_remove(&index->ranges, &sr_container(set, struct range_set, set)->node);
     }

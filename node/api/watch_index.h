@@ -19,7 +19,7 @@ struct watch_set {
 };
 
 struct watch_index {
-    struct table keys;
+    struct sr_hashmap keys;
     struct interval_node *ranges;
     uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
 };

@@ -22,15 +22,15 @@
 
 /* All watchers of one call. */
 struct watch_stream {
-    struct service_stream stream;
+    struct api_stream stream;
     struct sr_list all;      /* in watches.streams */
     struct sr_list blocked;  /* in watches.blocked, if a message was refused */
-    struct sr_list watchers; /* watcher.of_stream */
+    struct sr_list watchers; /* watcher.stream_link */
     struct sr_list waiting;  /* watcher.turn: those that wait for the client to take messages */
     bool is_full;            /* a message was refused, and there is no room yet */
     bool has_deferred;        /* a request of the client, which comes again */
     bool is_half_closed;     /* the client sends no more */
-    bool has_cancelled;      /* a watcher, or refused one */
+    bool has_canceled;      /* a watcher, or refused one */
     uint64_t idle_ns;        /* since when nothing can come any more; 0: something can */
     /* It has had some of the events of a revision. Nobody else may send before the rest. */
     const struct watcher *fragmenting;
@@ -49,15 +49,15 @@ struct watch_stream {
 
 enum watcher_state {
     WATCHER_LIVE,    /* in set.live */
-    WATCHER_BEHIND,  /* in watches.behind, or watches.stalled */
+    WATCHER_UNSYNCED,  /* in watches.behind, or watches.stalled */
     WATCHER_WAITING, /* in stream.waiting */
-    WATCHER_GIVEN_UP /* cancelled by us: its id is taken until the client cancels, too */
+    WATCHER_ABORTED /* cancelled by us: its id is taken until the client cancels, too */
 };
 
 struct watcher {
-    struct table_item by_id;
-    struct sr_list of_stream;
-    struct sr_list turn;
+    struct sr_hashmap_item by_id;
+    struct sr_list stream_link;
+    struct sr_list link;
     struct watch_stream *stream;
     struct watch_set *set;
     int64_t id;
@@ -68,7 +68,7 @@ struct watcher {
     bool with_previous : 1;
     bool fragments : 1;
     bool progress_notify : 1;
-    bool was_quiet : 1; /* no event since the progress was due last */
+    bool was_idle : 1; /* no event since the progress was due last */
     bool no_puts : 1;
     bool no_deletes : 1;
 };
@@ -91,13 +91,13 @@ struct watch_match {
 /* What a text for a refused watcher takes. */
 #define WATCH_REJECTION_MAX 128
 
-struct service_watches {
-    struct sr_service *service;
+struct api_watches {
+    struct sr_api *api;
     struct watch_index index;
-    struct table by_id;
+    struct sr_hashmap by_id;
     struct sr_list streams;
     struct sr_list blocked;
-    struct sr_list behind;
+    struct sr_list unsynced;
     struct sr_list stalled; /* behind, until the long revision below is sent */
     uint64_t term;          /* for headers, in this turn */
     uint64_t users_epoch;   /* of the users that the watchers were checked against */
@@ -128,49 +128,49 @@ struct service_watches {
 /* ---- watcher.c ---- */
 
 /* The watcher of @stream with this id. NULL: there is none. */
-struct watcher *watcher_find(const struct service_watches *watches,
+struct watcher *watcher_find(const struct api_watches *watches,
                              const struct watch_stream *stream, int64_t id);
 /* The id must be free. @published is the revision that the client was told. */
-void watcher_add(struct service_watches *watches, struct watch_stream *stream, int64_t id,
+void watcher_add(struct api_watches *watches, struct watch_stream *stream, int64_t id,
                  const Etcdserverpb__WatchCreateRequest *request,
                  const struct sr_interval *interval, int64_t published);
-void watcher_free(struct service_watches *watches, struct watcher *watcher);
+void watcher_free(struct api_watches *watches, struct watcher *watcher);
 
 /* Take @watcher out of the list where it waits for something, and out of the live ones. */
-void watcher_leave(struct service_watches *watches, struct watcher *watcher);
+void watcher_unlink(struct api_watches *watches, struct watcher *watcher);
 /* Let it read the history from its place on. */
-void watcher_fall_behind(struct service_watches *watches, struct watcher *watcher);
+void watcher_set_unsynced(struct api_watches *watches, struct watcher *watcher);
 /* It has had everything up to @revision, which is that of the current view. */
-void watcher_go_live(struct service_watches *watches, struct watcher *watcher, int64_t revision);
+void watcher_set_live(struct api_watches *watches, struct watcher *watcher, int64_t revision);
 /* It cannot have what comes next. Tell the client, and read no more. If the events have been
  * compacted, there is a @compact_revision and no @reason, as in etcd. */
-void watcher_give_up(struct service_watches *watches, struct watcher *watcher,
+void watcher_abort(struct api_watches *watches, struct watcher *watcher,
                      int64_t compact_revision, const char *reason);
 
 /* ---- watch.c ---- */
 
 /* The first request has waited, and is taken now. The call may end. */
-void watch_take_first(struct service_watches *watches, struct watch_stream *watch);
+void watch_handle_first(struct api_watches *watches, struct watch_stream *watch);
 
 /* ---- watch_access.c ---- */
 
-enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_LATER };
+enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_DEFERRED };
 /* Whether the user of @stream may watch @interval. LATER: the request comes again by itself. If
  * REFUSED, *ret_reason is for the client, and valid until the next call. */
-enum watch_permission watch_authorize(struct service_watches *watches, struct watch_stream *stream,
+enum watch_permission watch_authorize(struct api_watches *watches, struct watch_stream *stream,
                                 const struct sr_interval *interval, int64_t start_revision,
                                 const char **ret_reason);
 /* Whether the audit has a new policy, which covers what @stream watches. Then it must end, and its
  * client watches again. */
-bool watch_lacks_audit(struct service_watches *watches, struct watch_stream *stream);
+bool watch_needs_audit(struct api_watches *watches, struct watch_stream *stream);
 /* If the token of @stream is no longer valid, set `denied`. Call it on every tick. */
-void watch_check_token(struct service_watches *watches, struct watch_stream *stream);
+void watch_check_token(struct api_watches *watches, struct watch_stream *stream);
 /* Whether @stream may get any response: without a certificate, it needs a valid token. If not, it
  * is denied, or waits for this node to catch up. */
-bool watch_admits(struct service_watches *watches, struct watch_stream *stream);
+bool watch_admits(struct api_watches *watches, struct watch_stream *stream);
 /* If users, roles or permissions have changed, cancel what is not permitted any more. To be called
  * after a view was opened and before its events are sent. */
-void watch_check_users(struct service_watches *watches);
+void watch_check_users(struct api_watches *watches);
 
 /* ---- watch_send.c ---- */
 
@@ -178,22 +178,22 @@ void watch_check_users(struct service_watches *watches);
 bool watch_is_blocked(const struct watch_stream *stream, const struct watcher *watcher);
 /* Send @events, packed, as one message. False: the client does not take it now; nothing of it was
  * sent. */
-bool watch_send_events(struct service_watches *watches, struct watcher *watcher, int64_t revision,
+bool watch_send_events(struct api_watches *watches, struct watcher *watcher, int64_t revision,
                        struct sr_buf *events, bool is_fragment);
 /* Send @response with a header of @revision. False as above. */
-bool watch_send(struct service_watches *watches, struct watch_stream *stream, int64_t revision,
+bool watch_send(struct api_watches *watches, struct watch_stream *stream, int64_t revision,
                 Etcdserverpb__WatchResponse *response);
 /* A message was refused, or there is no memory to make it. */
-void watch_block(struct service_watches *watches, struct watch_stream *stream);
+void watch_block(struct api_watches *watches, struct watch_stream *stream);
 /* If there is room again, let those go on that have waited for it. */
-void watch_unblock(struct service_watches *watches, struct watch_stream *stream);
+void watch_unblock(struct api_watches *watches, struct watch_stream *stream);
 
 /* ---- watch_live.c ---- */
 
 /* Deliver what is new to those that are live, until @deadline_ns. */
-void watch_live_read(struct service_watches *watches, struct sr_view *view, uint64_t deadline_ns);
+void watch_live_read(struct api_watches *watches, struct sr_view *view, uint64_t deadline_ns);
 /* All live watchers have had everything up to this revision. */
-static inline int64_t watch_live_revision(const struct service_watches *watches)
+static inline int64_t watch_live_revision(const struct api_watches *watches)
 {
     return watches->next.revision - 1;
 }
@@ -208,18 +208,18 @@ static inline bool watcher_is_synced(const struct watcher *watcher, int64_t revi
 /* ---- watch_progress.c: only watchers with progress_notify are notified ---- */
 
 /* Notify the watchers that had no event since the previous call. */
-void watch_progress_periodic(struct service_watches *watches, struct watch_stream *stream);
+void watch_progress_periodic(struct api_watches *watches, struct watch_stream *stream);
 /* Notify the watchers once after each compaction. Call it on every tick. */
-void watch_progress_compacted(struct service_watches *watches, struct watch_stream *stream);
+void watch_progress_compacted(struct api_watches *watches, struct watch_stream *stream);
 
 /* ---- watch_history.c ---- */
 
 /* Let the first watcher that is behind read a slice. */
-void watch_history_read(struct service_watches *watches, struct sr_view *view);
+void watch_history_read(struct api_watches *watches, struct sr_view *view);
 /* Forget the long revision that @watcher reads, if it does. */
-void watch_history_forget(struct service_watches *watches, const struct watcher *watcher);
+void watch_history_discard(struct api_watches *watches, const struct watcher *watcher);
 
-static inline bool watcher_wants(const struct watcher *watcher, const struct sr_feed_event *event)
+static inline bool watcher_wants(const struct watcher *watcher, const struct sr_watch_event *event)
 {
     return event->is_delete ? !watcher->no_deletes : !watcher->no_puts;
 }

@@ -23,13 +23,13 @@ _Static_assert(MATCHES_MAX + SR_WATCHERS_MAX <= 1 << 22, "watcher.last_match hol
 /* ---- Who wants an event ---- */
 
 struct search {
-    struct service_watches *watches;
-    const struct sr_feed_event *event;
+    struct api_watches *watches;
+    const struct sr_watch_event *event;
     bool wants_plain;
     bool wants_previous;
 };
 
-static void add_match(struct service_watches *watches, struct watcher *watcher)
+static void add_match(struct api_watches *watches, struct watcher *watcher)
 {
     if (watches->match_count == watches->match_capacity) {
         size_t capacity = watches->match_capacity == 0 ? 64 : 2 * watches->match_capacity;
@@ -50,7 +50,7 @@ static void on_set(void *arg, struct watch_set *set)
 {
     struct search *search = arg;
     for (struct sr_list *at = set->live.next; at != &set->live; at = at->next) {
-        struct watcher *watcher = sr_container(at, struct watcher, turn);
+        struct watcher *watcher = sr_container(at, struct watcher, link);
         if (watcher->position.revision > search->event->revision ||
             !watcher_wants(watcher, search->event)) {
             continue;
@@ -61,9 +61,9 @@ static void on_set(void *arg, struct watch_set *set)
     }
 }
 
-/* Find who wants the current event of @feed, and pack it for them. */
-static int take_event(struct service_watches *watches, struct sr_feed *feed,
-                      const struct sr_feed_event *event, struct sr_err *err)
+/* Find who wants the current event of @iter, and pack it for them. */
+static int match_event(struct api_watches *watches, struct sr_event_iter *iter,
+                      const struct sr_watch_event *event, struct sr_err *err)
 {
     struct search search = {.watches = watches, .event = event};
     watch_index_match(&watches->index, event->key, on_set, &search);
@@ -75,12 +75,12 @@ static int take_event(struct service_watches *watches, struct sr_feed *feed,
     int status = SR_OK;
     packed->plain = buf->size;
     if (search.wants_plain) {
-        status = sr_feed_pack(feed, buf, false, err);
+        status = sr_event_iter_pack(iter, buf, false, err);
     }
     packed->plain_size = buf->size - packed->plain;
     packed->previous = buf->size;
     if (status == SR_OK && search.wants_previous) {
-        status = sr_feed_pack(feed, buf, true, err);
+        status = sr_event_iter_pack(iter, buf, true, err);
     }
     packed->previous_size = buf->size - packed->previous;
     return status;
@@ -88,7 +88,7 @@ static int take_event(struct service_watches *watches, struct sr_feed *feed,
 
 /* ---- Delivering a revision ---- */
 
-static void append_event(const struct service_watches *watches, const struct watch_match *match,
+static void append_event(const struct api_watches *watches, const struct watch_match *match,
                          struct sr_buf *message)
 {
     const struct watch_event *event = &watches->events[match->event];
@@ -100,30 +100,30 @@ static void append_event(const struct service_watches *watches, const struct wat
 }
 
 /* Send the events of @revision that begin with @match to their watcher. */
-static void deliver_to(struct service_watches *watches, const struct watch_match *match,
+static void deliver_to(struct api_watches *watches, const struct watch_match *match,
                        int64_t revision, bool is_long)
 {
     struct watcher *watcher = match->watcher;
     size_t count = 0;
     watcher->last_match = 0;
     if (!is_long && !watch_is_blocked(watcher->stream, watcher)) {
-        struct sr_buf *message = service_reply_buffer(watches->service);
+        struct sr_buf *message = api_reply_buffer(watches->api);
         append_event(watches, match, message);
         for (count = 1; match->next != 0; count++) {
             match = &watches->matches[match->next - 1];
             append_event(watches, match, message);
         }
         if (watch_send_events(watches, watcher, revision, message, false)) {
-            sr_count(&watches->service->context->watch_metrics->events, count);
+            sr_count(&watches->api->env->watch_metrics->events, count);
             return;
         }
     }
     watcher->position = (struct sr_event_position){.revision = revision};
-    watcher_fall_behind(watches, watcher);
+    watcher_set_unsynced(watches, watcher);
 }
 
 /* What was found belongs to @revision. With @is_long, nobody gets it here. */
-static void deliver_revision(struct service_watches *watches, int64_t revision, bool is_long)
+static void deliver_revision(struct api_watches *watches, int64_t revision, bool is_long)
 {
     for (size_t i = 0; i < watches->match_count; i++) {
         if (watches->matches[i].is_first) {
@@ -135,7 +135,7 @@ static void deliver_revision(struct service_watches *watches, int64_t revision, 
     sr_buf_clear(&watches->packed);
 }
 
-static bool is_at_bound(const struct service_watches *watches)
+static bool is_at_limit(const struct api_watches *watches)
 {
     return watches->event_count == EVENTS_MAX || watches->packed.size > BYTES_MAX ||
            watches->match_count > MATCHES_MAX;
@@ -144,31 +144,31 @@ static bool is_at_bound(const struct service_watches *watches)
 /* ---- Reading ---- */
 
 /* This revision takes too long, or too much memory: whoever wants some of it reads it alone. */
-static void give_up_revision(struct service_watches *watches, int64_t revision)
+static void defer_revision(struct api_watches *watches, int64_t revision)
 {
     watches->is_long = true;
     deliver_revision(watches, revision, true);
 }
 
-/* Deliver what @feed has, until @deadline_ns. SR_NOT_FOUND: that was all. SR_AGAIN: there is more.
+/* Deliver what @iter has, until @deadline_ns. SR_NOT_FOUND: that was all. SR_AGAIN: there is more.
  * Between two turns nothing is kept of a revision, since watchers may go meanwhile. */
-static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint64_t deadline_ns,
+static int read_events(struct api_watches *watches, struct sr_event_iter *iter, uint64_t deadline_ns,
                      struct sr_err *err)
 {
     int64_t revision = watches->next.revision; /* that what was found belongs to */
     size_t work = STEP_EVENTS;
     int status = SR_OK;
     while (status == SR_OK) {
-        struct sr_feed_event event;
-        status = sr_feed_next(feed, &work, &event, err);
-        watches->next = sr_event_position(feed);
+        struct sr_watch_event event;
+        status = sr_event_iter_next(iter, &work, &event, err);
+        watches->next = sr_event_position(iter);
         if (status == SR_AGAIN && sr_clock_monotonic_ns() < deadline_ns) {
             work = STEP_EVENTS;
             status = SR_OK;
             continue;
         }
         if (status == SR_AGAIN && watches->match_count > 0) {
-            give_up_revision(watches, revision);
+            defer_revision(watches, revision);
         }
         if (status == SR_NOT_FOUND || (status == SR_OK && event.revision != revision)) {
             deliver_revision(watches, revision, watches->is_long);
@@ -180,35 +180,35 @@ static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint
         }
         if (status == SR_OK) {
             revision = event.revision;
-            status = take_event(watches, feed, &event, err);
+            status = match_event(watches, iter, &event, err);
         }
-        if (is_at_bound(watches)) {
-            give_up_revision(watches, revision);
+        if (is_at_limit(watches)) {
+            defer_revision(watches, revision);
         }
     }
     return status;
 }
 
 /* Events that they have not had are gone. Each finds that out for itself. */
-static void drop_all(struct service_watches *watches)
+static void unsync_all(struct api_watches *watches)
 {
     for (struct sr_list *at = watches->streams.next; at != &watches->streams; at = at->next) {
         struct watch_stream *stream = sr_container(at, struct watch_stream, all);
         for (struct sr_list *item = stream->watchers.next; item != &stream->watchers;
              item = item->next) {
-            struct watcher *watcher = sr_container(item, struct watcher, of_stream);
+            struct watcher *watcher = sr_container(item, struct watcher, stream_link);
             if (watcher->state != WATCHER_LIVE) {
                 continue;
             }
             if (watcher->position.revision < watches->next.revision) {
                 watcher->position = (struct sr_event_position){.revision = watches->next.revision};
             }
-            watcher_fall_behind(watches, watcher);
+            watcher_set_unsynced(watches, watcher);
         }
     }
 }
 
-void watch_live_read(struct service_watches *watches, struct sr_view *view, uint64_t deadline_ns)
+void watch_live_read(struct api_watches *watches, struct sr_view *view, uint64_t deadline_ns)
 {
     if (watches->live_count == 0) {
         return;
@@ -216,14 +216,14 @@ void watch_live_read(struct service_watches *watches, struct sr_view *view, uint
     if (watches->events == NULL) {
         watches->events = sr_calloc(EVENTS_MAX, sizeof(*watches->events));
     }
-    if (!sr_feed_is_whole(view, watches->next.revision)) {
-        drop_all(watches);
+    if (!sr_event_iter_is_available(view, watches->next.revision)) {
+        unsync_all(watches);
         return;
     }
     struct sr_err err = {0};
-    struct sr_feed *feed = sr_feed_open(view, watches->next, NULL);
-    int status = read_feed(watches, feed, deadline_ns, &err);
-    sr_feed_close(feed);
+    struct sr_event_iter *iter = sr_event_iter_open(view, watches->next, NULL);
+    int status = read_events(watches, iter, deadline_ns, &err);
+    sr_event_iter_close(iter);
     if (status == SR_AGAIN) {
         watches->has_new_events = true;
     } else if (status != SR_NOT_FOUND) {

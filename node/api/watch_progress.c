@@ -6,29 +6,29 @@
  */
 #include "node/api/watch_internal.h"
 
-static void notify(struct service_watches *watches, struct watch_stream *stream, bool only_quiet)
+static void notify(struct api_watches *watches, struct watch_stream *stream, bool only_idle)
 {
     int64_t revision = watch_live_revision(watches);
     for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = at->next) {
-        struct watcher *watcher = sr_container(at, struct watcher, of_stream);
+        struct watcher *watcher = sr_container(at, struct watcher, stream_link);
         Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
         response.watch_id = watcher->id;
-        if (watcher->progress_notify && (watcher->was_quiet || !only_quiet) &&
+        if (watcher->progress_notify && (watcher->was_idle || !only_idle) &&
             watcher_is_synced(watcher, revision) && !watch_is_blocked(stream, NULL)) {
             (void)watch_send(watches, stream, revision, &response);
         }
-        watcher->was_quiet |= only_quiet;
+        watcher->was_idle |= only_idle;
     }
 }
 
-void watch_progress_periodic(struct service_watches *watches, struct watch_stream *stream)
+void watch_progress_periodic(struct api_watches *watches, struct watch_stream *stream)
 {
     notify(watches, stream, true);
 }
 
-void watch_progress_compacted(struct service_watches *watches, struct watch_stream *stream)
+void watch_progress_compacted(struct api_watches *watches, struct watch_stream *stream)
 {
-    int64_t compacted = sr_store_compact_revision(watches->service->context->store);
+    int64_t compacted = sr_store_compact_revision(watches->api->env->store);
     if (compacted <= stream->compacted || watch_live_revision(watches) < compacted) {
         return;
     }
@@ -38,14 +38,14 @@ void watch_progress_compacted(struct service_watches *watches, struct watch_stre
     }
 }
 
-void service_watches_drain(struct sr_service *service)
+void api_watches_drain(struct sr_api *api)
 {
-    struct service_watches *watches = service->watches;
-    if (service_store_failed(service)) {
+    struct api_watches *watches = api->watches;
+    if (api_store_failed(api)) {
         return;
     }
     watches->has_new_events = true;
-    service_watches_turn(service);
+    api_watches_poll(api);
     for (struct sr_list *at = watches->streams.next; at != &watches->streams; at = at->next) {
         notify(watches, sr_container(at, struct watch_stream, all), false);
     }

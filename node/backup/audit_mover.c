@@ -181,7 +181,7 @@ static int propose(const struct sr_backup_context *context, const struct move *m
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune moved = STRONGROOM__V1__AUDIT_PRUNE__INIT;
     struct sr_buf mark = {0};
-    int status = sr_audit_mark_sign(&move->span.head, move->secret->signing_seed, &mark, err);
+    int status = sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed, &mark, err);
     moved.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
     moved.newest_ms = move->newest_ms;
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
@@ -307,7 +307,7 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
 {
     const struct sr_backup_context *context = mover->context;
     Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_audit_mark expiry;
+    struct sr_audit_prune_record expiry;
     struct sr_err err = {0};
     if (sr_store_audit_epoch(context->store) == 0 ||
         context->env.rank(context->env.arg) == SR_RANK_NONE ||
@@ -319,7 +319,7 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
         move_if_due(mover, catalog);
     }
     if (catalog->expiry_record.len > 0 &&
-        sr_audit_mark_open(catalog->expiry_record, &expiry, &err) == SR_OK) {
+        sr_audit_prune_record_open(catalog->expiry_record, &expiry, &err) == SR_OK) {
         for (unsigned i = 0; i < context->config->targets_count; i++) {
             delete_expired(mover, i, catalog, expiry.base.number);
         }

@@ -51,9 +51,9 @@ static int upload_bytes(void *arg, const void *data, size_t size, struct sr_err 
 {
     struct upload *upload = arg;
     struct sr_backup *backup = upload->backup;
-    if (atomic_load(backup->lost) || atomic_load(&backup->context->stopping)) {
+    if (atomic_load(backup->claim_lost) || atomic_load(&backup->context->stopping)) {
         return sr_err_set(err, SR_CLOSED, "%s",
-                          atomic_load(backup->lost) ? "the claim is another member's by now"
+                          atomic_load(backup->claim_lost) ? "the claim is another member's by now"
                                                     : "the node stops");
     }
     if (backup->progress_bytes != NULL) {
@@ -75,18 +75,18 @@ static int write_archive(struct sr_backup *backup, const struct sr_archive_keys 
 {
     const struct sr_backup_context *context = backup->context;
     struct sr_archive_options options = {
-        .keys = keys, .time_ms = backup->begun_ms, .cluster_id = backup->prefix_id};
+        .keys = keys, .time_ms = backup->started_ms, .cluster_id = backup->prefix_id};
     if (backup->kind == SR_ARCHIVE_FULL) {
         return sr_archive_write_full(context->store, &options, sink, &backup->info, err);
     }
-    struct sr_time_marker *marks =
-        sr_marks_after(context->marks, backup->since, &options.mark_count);
-    options.marks = marks;
+    struct sr_time_marker *markers =
+        sr_time_samples_after(context->samples, backup->since, &options.marker_count);
+    options.markers = markers;
     options.audit_since =
         sr_backup_audit_since(backup->catalog, backup->config->name, backup->since);
     int status = sr_archive_write_incremental(context->store, backup->since, 0, &options, sink,
                                           &backup->info, err);
-    sr_free(marks);
+    sr_free(markers);
     return status;
 }
 
@@ -144,9 +144,9 @@ static const Strongroom__BackupEntry *base_of(const struct sr_backup *backup)
 static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
 {
     const struct sr_backup_context *context = backup->context;
-    uint64_t seen_ms = sr_marks_time_of(context->marks, backup->info.header.revision);
+    uint64_t seen_ms = sr_time_samples_time_of(context->samples, backup->info.header.revision);
     backup->newest_change_ms =
-        seen_ms > 0 && seen_ms < backup->begun_ms ? seen_ms : backup->begun_ms;
+        seen_ms > 0 && seen_ms < backup->started_ms ? seen_ms : backup->started_ms;
     if (backup->kind == SR_ARCHIVE_INCREMENTAL && backup->info.newest_time_ms > 0) {
         backup->newest_change_ms = backup->info.newest_time_ms;
     }
@@ -156,12 +156,12 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
         chain->until_revision == backup->info.header.revision) {
         backup->newest_change_ms = chain->newest_change_ms; /* only the audit log has grown */
     }
-    backup->ended_ms = context->env.wall_ms(context->env.arg);
-    if (backup->ended_ms < backup->begun_ms) { /* the clock was set back meanwhile */
-        backup->ended_ms = backup->begun_ms;
+    backup->finished_ms = context->env.wall_ms(context->env.arg);
+    if (backup->finished_ms < backup->started_ms) { /* the clock was set back meanwhile */
+        backup->finished_ms = backup->started_ms;
     }
-    manifest->started_ms = backup->begun_ms;
-    manifest->finished_ms = backup->ended_ms;
+    manifest->started_ms = backup->started_ms;
+    manifest->finished_ms = backup->finished_ms;
     manifest->newest_change_ms = backup->newest_change_ms;
 }
 
@@ -222,7 +222,7 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
     Strongroom__Manifest manifest = builder->manifest;
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
     if (backup->kind == SR_ARCHIVE_FULL && manifest.n_retired_keys > 0 &&
-        context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_LEASES) {
+        context->env.feature_level(context->env.arg) >= SR_FEATURE_LEVEL_LEASES) {
         manifest.n_renamed_sha256 = list_renamed(context->config, catalog, renamed);
         manifest.renamed_sha256 = renamed;
     }
@@ -243,26 +243,26 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
     Strongroom__ManifestLink **pointers = sr_zalloc(entries * sizeof(*pointers));
     struct sr_manifest_builder builder;
     struct sr_buf file = {0};
-    bool follows = chain != NULL && chain->last_sequence > 0;
+    bool has_previous = chain != NULL && chain->last_sequence > 0;
 
     sr_manifest_builder_init(&builder, backup->sequence, &backup->info, digests, keyring);
     Strongroom__Manifest *manifest = &builder.manifest;
     manifest->cluster_name = unconst(context->cluster_name);
     manifest->member_id = context->member_id;
-    manifest->subject_keys = backup->keys->there.text;
+    manifest->subject_keys = backup->keys->stored.text;
     manifest->target = backup->config->name;
     manifest->region = unconst(sr_target_region(backup->target));
     fill_times(backup, manifest);
     if (backup->kind == SR_ARCHIVE_FULL) {
-        fill_kept(backup, follows ? chain->last_sequence : 0, links, pointers, manifest);
+        fill_kept(backup, has_previous ? chain->last_sequence : 0, links, pointers, manifest);
     } else {
         const Strongroom__BackupEntry *base = base_of(backup);
         sr_check(base != NULL);
         manifest->base_archive_id = base->archive_id;
         manifest->oldest_sequence =
-            follows && chain->oldest_sequence > 0 ? chain->oldest_sequence : backup->sequence;
+            has_previous && chain->oldest_sequence > 0 ? chain->oldest_sequence : backup->sequence;
     }
-    if (follows) {
+    if (has_previous) {
         sr_manifest_builder_set_previous(&builder, chain->last_sequence, chain->last_manifest_sha256.data);
     }
     int status = sign(backup, &builder, keyring->secret, &file, err);
@@ -296,11 +296,11 @@ static int create_backup(struct sr_backup *backup, const struct sr_backup_secret
     if (status == SR_OK) {
         status = sr_archive_digest_end(digest, &digests, err);
     }
-    if (status == SR_OK && sr_key_keeper_is_behind(backup->keys, backup->info.header.index)) {
-        status = sr_key_keeper_ensure(backup->keys, false, err);
+    if (status == SR_OK && sr_key_uploader_is_stale(backup->keys, backup->info.header.index)) {
+        status = sr_key_uploader_ensure(backup->keys, false, err);
         backup->is_target_error = status != SR_OK;
     }
-    if (status == SR_OK && atomic_load(backup->lost)) {
+    if (status == SR_OK && atomic_load(backup->claim_lost)) {
         status = sr_err_set(err, SR_CLOSED, "the claim is another member's by now");
     }
     if (status == SR_OK) {
@@ -312,7 +312,7 @@ static int create_backup(struct sr_backup *backup, const struct sr_backup_secret
     return status;
 }
 
-int sr_backup_make(struct sr_backup *backup, struct sr_err *err)
+int sr_backup_create(struct sr_backup *backup, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
     struct sr_backup_secret *secret = NULL;
@@ -320,23 +320,23 @@ int sr_backup_make(struct sr_backup *backup, struct sr_err *err)
     if (status != SR_OK) {
         return sr_err_set(err, SR_AGAIN, "the cluster has no archive secret yet");
     }
-    backup->begun_ms = context->env.wall_ms(context->env.arg);
+    backup->started_ms = context->env.wall_ms(context->env.arg);
     if (backup->config->lock != SR_TARGET_LOCK_NONE) {
-        backup->locked_until_ms = backup->begun_ms + backup->config->lock_days * DAY_MS;
+        backup->locked_until_ms = backup->started_ms + backup->config->lock_days * DAY_MS;
     }
-    status = sr_key_keeper_ensure(backup->keys, backup->kind == SR_ARCHIVE_FULL, err);
+    status = sr_key_uploader_ensure(backup->keys, backup->kind == SR_ARCHIVE_FULL, err);
     backup->is_target_error = status != SR_OK;
     if (status == SR_OK) {
         status = create_backup(backup, secret, err);
     }
     sr_backup_secret_free(secret);
     if (status != SR_OK && backup->is_uploaded) {
-        sr_backup_undo(backup);
+        sr_backup_discard(backup);
     }
     return status;
 }
 
-void sr_backup_undo(const struct sr_backup *backup)
+void sr_backup_discard(const struct sr_backup *backup)
 {
     sr_check(backup->is_uploaded); /* or its names may be those of another backup */
     struct sr_err ignored = {0};

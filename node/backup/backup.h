@@ -18,13 +18,13 @@ struct sr_backup {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
     struct sr_target *target;
-    struct sr_key_keeper *keys;
+    struct sr_key_uploader *keys;
     const Strongroom__BackupCatalog *catalog; /* the backup catalogue, as of the claim */
     enum sr_archive_kind kind;
     uint64_t sequence;
     uint64_t prefix_id;     /* the cluster id in its name */
     int64_t since;      /* changes */
-    atomic_bool *lost;  /* another member has the claim now: stop */
+    atomic_bool *claim_lost;  /* another member has the claim now: stop */
     atomic_ullong *progress_bytes; /* counts the bytes that were sent; may be NULL */
 
     /* The result. */
@@ -32,8 +32,8 @@ struct sr_backup {
     uint8_t manifest_sha256[SR_MANIFEST_HASH_BYTES];
     char archive_name[SR_OBJECT_NAME_BYTES_MAX]; /* "": the upload has not begun */
     char manifest_name[SR_OBJECT_NAME_BYTES_MAX];
-    uint64_t begun_ms;
-    uint64_t ended_ms;
+    uint64_t started_ms;
+    uint64_t finished_ms;
     uint64_t newest_change_ms;
     uint64_t locked_until_ms;
     bool is_uploaded;     /* the archive is at the target */
@@ -45,9 +45,9 @@ struct sr_backup {
  * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REJECTED and !is_target_error:
  * changes that are needed have been compacted away. SR_CLOSED: the node stops, or the claim is
  * lost. */
-int sr_backup_make(struct sr_backup *backup, struct sr_err *err);
+int sr_backup_create(struct sr_backup *backup, struct sr_err *err);
 
 /* Remove a backup that must not count, the manifest first. Failures are ignored. */
-void sr_backup_undo(const struct sr_backup *backup);
+void sr_backup_discard(const struct sr_backup *backup);
 
 #endif

@@ -75,37 +75,37 @@ static bool is_member(void *arg, uint64_t member)
     return found;
 }
 
-static unsigned level(void *arg)
+static unsigned feature_level(void *arg)
 {
     const struct sr_backups *backups = arg;
     Strongroom__Membership *membership = NULL;
     if (sr_store_membership(backups->store, &membership, NULL) != SR_OK) {
         return 0;
     }
-    unsigned found = sr_cluster_level(membership);
+    unsigned found = sr_cluster_feature_level(membership);
     strongroom__membership__free_unpacked(membership, NULL);
     return found;
 }
 
-static enum sr_api_error change(void *arg, const Strongroom__BackupChange *wanted)
+static enum sr_api_error propose_backup(void *arg, const Strongroom__BackupChange *change)
 {
     const struct sr_backups *backups = arg;
     unsigned timeout_ms =
         atomic_load(&backups->stopping) ? LAST_CHANGE_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
-    return sr_proposer_backup(backups->proposer, wanted, backups->config->name, timeout_ms);
+    return sr_proposer_backup(backups->proposer, change, backups->config->name, timeout_ms);
 }
 
-static enum sr_api_error erasure(void *arg, const Strongroom__ErasureChange *wanted)
+static enum sr_api_error propose_erasure(void *arg, const Strongroom__ErasureChange *change)
 {
     const struct sr_backups *backups = arg;
-    return sr_proposer_erasure(backups->proposer, wanted, backups->config->name,
+    return sr_proposer_erasure(backups->proposer, change, backups->config->name,
                                LAST_CHANGE_TIMEOUT_MS);
 }
 
-static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *wanted)
+static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *change)
 {
     const struct sr_backups *backups = arg;
-    return sr_proposer_audit_change(backups->proposer, wanted, backups->config->name,
+    return sr_proposer_audit_change(backups->proposer, change, backups->config->name,
                                     CHANGE_TIMEOUT_MS);
 }
 
@@ -128,9 +128,9 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .monotonic_ns = monotonic_ns,
                                 .rank = rank,
                                 .is_member = is_member,
-                                .level = level,
-                                .change = change,
-                                .erasure = erasure,
+                                .feature_level = feature_level,
+                                .change = propose_backup,
+                                .erasure = propose_erasure,
                                 .audit = audit,
                                 .on_full_backup = on_full_backup,
                                 .arg = backups};
@@ -224,7 +224,7 @@ void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus
     backups->consensus = consensus;
     /* Nothing is proposed before there is a catalogue, and that exists only once all members
      * support it. */
-    sr_proposer_set_level(backups->proposer, SR_FEATURE_LEVEL_BACKUP);
+    sr_proposer_set_feature_level(backups->proposer, SR_FEATURE_LEVEL_BACKUP);
     sr_proposer_start(backups->proposer, consensus);
     start_both(backups);
 }

@@ -29,7 +29,7 @@ struct sr_backup_env {
     uint64_t (*monotonic_ns)(void *arg);
     enum sr_backup_rank (*rank)(void *arg);
     bool (*is_member)(void *arg, uint64_t member);
-    unsigned (*level)(void *arg); /* the cluster's feature level (proto/level.h); 0: not known */
+    unsigned (*feature_level)(void *arg); /* the cluster's feature level (proto/level.h); 0: not known */
     /* Propose @change, and wait until this node has applied it. */
     enum sr_api_error (*change)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */
@@ -50,8 +50,8 @@ struct sr_backup_context {
     struct sr_schedule schedule;
     struct sr_recovery_public recovery[SR_RECOVERY_KEYS_MAX];
     size_t recovery_count;
-    uint8_t keys[SR_KEY_ID_BYTES]; /* one id for all recovery keys together */
-    struct sr_marks *marks;
+    uint8_t recovery_keys_id[SR_KEY_ID_BYTES]; /* one id for all recovery keys together */
+    struct sr_time_samples *samples;
     atomic_bool stopping;
 };
 

@@ -22,9 +22,9 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
     sr_random_bytes(&job->token, sizeof(job->token));
     job->token |= 1; /* 0 means nobody */
     int status = sr_target_open(&target, &job->target, err);
-    job->keys = (struct sr_key_keeper){.context = context, .config = config, .target = job->target};
+    job->keys = (struct sr_key_uploader){.context = context, .config = config, .target = job->target};
     if (status == SR_OK) {
-        status = sr_config_open_subject_keys(context->config, config, &job->keys.apart, err);
+        status = sr_config_open_subject_keys(context->config, config, &job->keys.separate_target, err);
     }
     if (status != SR_OK) {
         sr_err_prefix(err, "offsite target %s", config->name);
@@ -35,8 +35,8 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
 void sr_backup_job_close(struct sr_backup_job *job)
 {
     sr_target_close(job->target);
-    sr_target_close(job->keys.apart);
-    job->target = job->keys.apart = NULL;
+    sr_target_close(job->keys.separate_target);
+    job->target = job->keys.separate_target = NULL;
 }
 
 /* ---- Whose is it? ---- */
@@ -46,7 +46,7 @@ static uint64_t timeout_ns(const struct sr_backup_job *job)
     return job->context->config->claim_timeout_ms * UINT64_C(1000000);
 }
 
-static bool holds(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim)
+static bool holds_claim(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim)
 {
     return claim != NULL && claim->member_id == job->context->member_id &&
            claim->token == job->token;
@@ -54,11 +54,11 @@ static bool holds(const struct sr_backup_job *job, const Strongroom__BackupClaim
 
 /* Whether we may claim now. The claim may be free, or belong to a removed member, to ourselves
  * before a restart, or to a member that no longer renews it. */
-static bool may_claim(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
+static bool can_claim(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                       enum sr_backup_rank rank)
 {
     const struct sr_backup_context *context = job->context;
-    bool defers = rank == SR_RANK_LEADER && !atomic_load(&job->wanted);
+    bool defers = rank == SR_RANK_LEADER && !atomic_load(&job->requested);
     uint64_t grace_ns = defers ? timeout_ns(job) / 2 : 0;
     bool abandoned =
         sr_backup_watch_check(&job->watch, claim, job_now_ns(job), timeout_ns(job) + grace_ns);
@@ -109,7 +109,7 @@ static bool claim(struct sr_backup_job *job, const Strongroom__BackupClaim *befo
         return false;
     }
     if (before != NULL) {
-        sr_count(&job->metrics.took_over, 1);
+        sr_count(&job->metrics.takeovers, 1);
         sr_log(SR_LOG_WARN, "offsite", "took over",
                "target=%s kind=%c from=%016" PRIx64 " sequence=%" PRIu64, job->config->name,
                job->kind, before->member_id, before->sequence);
@@ -137,7 +137,7 @@ static const Strongroom__BackupClaim *held_claim(const struct sr_backup_job *job
     *ret = load_catalog(job);
     const Strongroom__BackupClaim *held =
         *ret == NULL ? NULL : sr_backup_claim(*ret, job->config->name, job->kind);
-    return holds(job, held) ? held : NULL;
+    return holds_claim(job, held) ? held : NULL;
 }
 
 /* Decide where the backup goes. False: that failed. */
@@ -148,7 +148,7 @@ static bool select_claimed_prefix(struct sr_backup_job *job)
     const Strongroom__BackupClaim *held = held_claim(job, &catalog);
     int status = SR_NOT_FOUND;
     if (held != NULL) {
-        atomic_store(&job->lost, false);
+        atomic_store(&job->claim_lost, false);
         atomic_store(&job->claim_number, held->number);
         status = job_select_prefix(job, catalog, held, &err);
     }
@@ -177,17 +177,17 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
     const struct sr_backup_context *context = job->context;
     const Strongroom__BackupClaim *found = sr_backup_claim(catalog, job->config->name, job->kind);
     enum sr_backup_rank rank = context->env.rank(context->env.arg);
-    bool ours = holds(job, found);
+    bool ours = holds_claim(job, found);
     bool due = job_is_due(job, catalog);
-    bool may = !ours && may_claim(job, found, rank);
+    bool claimable = !ours && can_claim(job, found, rank);
     if (rank == SR_RANK_NONE) {
         return;
     }
-    job_look_after(job, catalog);
+    job_check_existence(job, catalog);
     if (!due || job_now_ns(job) < job->not_before_ns) {
         return;
     }
-    if (ours || (may && claim(job, found))) {
+    if (ours || (claimable && claim(job, found))) {
         back_up_claimed(job);
     }
 }
@@ -195,7 +195,7 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
 void sr_backup_job_step(struct sr_backup_job *job)
 {
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
-        sr_key_keeper_step(&job->keys);
+        sr_key_uploader_step(&job->keys);
     }
     Strongroom__BackupCatalog *catalog = load_catalog(job);
     if (catalog == NULL) {
@@ -208,24 +208,24 @@ void sr_backup_job_step(struct sr_backup_job *job)
 /* Whether the backup makes progress. A job may hang in a system call that nothing can end, on a
  * mount whose server is gone. Then its claim is not renewed. If the job ever continues, it finds
  * that the claim is lost. */
-static bool gets_on(struct sr_backup_job *job, bool idle)
+static bool is_progressing(struct sr_backup_job *job, bool idle)
 {
     unsigned long long bytes = sr_target_moved_bytes(job->target);
     if (idle) {
-        job->moved_ns = 0;
+        job->progress_ns = 0;
         return true;
     }
-    if (job->moved_ns == 0 || bytes != job->moved_bytes) {
-        job->moved_bytes = bytes;
-        job->moved_ns = job_now_ns(job);
+    if (job->progress_ns == 0 || bytes != job->progress_bytes) {
+        job->progress_bytes = bytes;
+        job->progress_ns = job_now_ns(job);
     }
-    return job_now_ns(job) - job->moved_ns < SR_BACKUP_JOB_STALL_MS * UINT64_C(1000000);
+    return job_now_ns(job) - job->progress_ns < SR_BACKUP_JOB_STALL_MS * UINT64_C(1000000);
 }
 
-static void leave_to_others(struct sr_backup_job *job)
+static void abandon_claim(struct sr_backup_job *job)
 {
     atomic_store(&job->claim_number, 0);
-    atomic_store(&job->lost, true);
+    atomic_store(&job->claim_lost, true);
     sr_log(SR_LOG_ERROR, "offsite", "a shipment does not get on, and is left to other members",
            "target=%s kind=%c minutes=%" PRIu64, job->config->name, job->kind,
            SR_BACKUP_JOB_STALL_MS / 60000);
@@ -235,13 +235,13 @@ void sr_backup_job_renew(struct sr_backup_job *job)
 {
     unsigned long long number = atomic_load(&job->claim_number);
     bool idle = sr_gauge_read(&job->metrics.in_progress) == 0;
-    bool stuck = !gets_on(job, idle);
+    bool stalled = !is_progressing(job, idle);
     /* A member that keeps its claim between backups, but may no longer make any, lets it expire. */
     if (number == 0 || (idle && job->context->env.rank(job->context->env.arg) == SR_RANK_NONE)) {
         return;
     }
-    if (stuck) {
-        leave_to_others(job);
+    if (stalled) {
+        abandon_claim(job);
         return;
     }
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
@@ -252,7 +252,7 @@ void sr_backup_job_renew(struct sr_backup_job *job)
     /* If the job has ended its claim meanwhile, the number has changed. */
     if (job_propose(job, &change) == SR_API_BACKUP_CLAIM_LOST &&
         atomic_compare_exchange_strong(&job->claim_number, &number, 0)) {
-        atomic_store(&job->lost, true);
+        atomic_store(&job->claim_lost, true);
     }
 }
 
@@ -274,18 +274,18 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
         sr_gauge_set(&job->metrics.lag_revisions, -1);
         return;
     }
-    int64_t behind = sr_store_revision(context->store) - since;
+    int64_t lag = sr_store_revision(context->store) - since;
     uint64_t now_ms = context->env.wall_ms(context->env.arg);
-    uint64_t came_ms = sr_marks_time_after(context->marks, since);
-    if (came_ms == 0 || !sr_marks_saw(context->marks, since)) {
+    uint64_t written_ms = sr_time_samples_time_after(context->samples, since);
+    if (written_ms == 0 || !sr_time_samples_cover(context->samples, since)) {
         /* It was written before this node looked, but not before the last backup. */
         uint64_t incremental_ms = chain_end(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
-        came_ms =
+        written_ms =
             incremental_ms > 0 ? incremental_ms : chain_end(catalog, job->config->name, SR_ARCHIVE_FULL);
     }
-    sr_gauge_set(&job->metrics.lag_revisions, behind > 0 ? behind : 0);
+    sr_gauge_set(&job->metrics.lag_revisions, lag > 0 ? lag : 0);
     sr_gauge_set(&job->metrics.lag_ms,
-                 behind > 0 && now_ms > came_ms ? (int64_t)(now_ms - came_ms) : 0);
+                 lag > 0 && now_ms > written_ms ? (int64_t)(now_ms - written_ms) : 0);
 }
 
 void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)

@@ -36,38 +36,38 @@ struct sr_backup_job {
     const struct sr_config_target *config;
     enum sr_archive_kind kind;
     struct sr_target *target;
-    struct sr_key_keeper keys;
+    struct sr_key_uploader keys;
     struct sr_backup_job *full; /* incremental: the job for the full backups of the same target */
 
     /* Any thread. */
     struct sr_backup_job_metrics metrics;
     atomic_ullong claim_number; /* our claim, which has to be renewed; 0: none */
-    atomic_bool lost;           /* another member has taken it over */
-    atomic_bool wanted;         /* full: make a backup now, due or not */
-    atomic_llong needed_beyond; /* full: make one unless there is one of a later revision */
+    atomic_bool claim_lost;           /* another member has taken it over */
+    atomic_bool requested;         /* full: make a backup now, due or not */
+    atomic_llong needed_after; /* full: make one unless there is one of a later revision */
 
     /* Only for the keeper's thread. */
-    unsigned long long moved_bytes; /* bytes that the target had moved at the last progress, */
-    uint64_t moved_ns;              /* and when that was; 0: no backup runs */
+    unsigned long long progress_bytes; /* bytes that the target had moved at the last progress, */
+    uint64_t progress_ns;              /* and when that was; 0: no backup runs */
 
     /* Only for the job's thread. */
     uint64_t token; /* marks our claims */
     struct sr_backup_watch watch;
-    uint64_t spent_sequence; /* a backup with this sequence failed; never use it again */
+    uint64_t failed_sequence; /* a backup with this sequence failed; never use it again */
     bool probed;
     atomic_bool compacted; /* incremental: the next changes have been compacted away */
-    unsigned failures_in_row;
+    unsigned consecutive_failures;
     uint64_t not_before_ns;   /* after a failure */
     uint64_t due_since_ns;    /* 0: nothing is due */
-    uint64_t last_look_ns;    /* changes */
-    uint64_t looked_ns;       /* when we last checked that the backups still exist */
-    uint64_t looked_sequence; /* of the last incremental backup at that time */
-    int64_t looked_revision;  /* likewise */
-    uint64_t missed_sequence; /* the last missing one, while the catalogue cannot say so */
+    uint64_t last_attempt_ns;    /* changes */
+    uint64_t checked_ns;       /* when we last checked that the backups still exist */
+    uint64_t checked_sequence; /* of the last incremental backup at that time */
+    int64_t checked_revision;  /* likewise */
+    uint64_t missing_sequence; /* the last missing one, while the catalogue cannot say so */
     uint64_t seen_sequence;   /* full: the newest in the catalogue, */
     uint64_t seen_ns;         /* and since when this node has known it */
-    bool saw_keys;            /* full: we know for which keys the newest one is encrypted */
-    uint64_t other_keys;      /* full: up to this sequence they are encrypted for other keys */
+    bool keys_checked;            /* full: we know for which keys the newest one is encrypted */
+    uint64_t stale_keys_sequence;      /* full: up to this sequence they are encrypted for other keys */
 };
 
 /* If nothing of a backup moves for this long, it is left to other members. */

@@ -24,9 +24,9 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
     if (newest == NULL) {
         return false;
     }
-    bool goes_on = chain != NULL && chain->last_sequence > 0 &&
+    bool continues = chain != NULL && chain->last_sequence > 0 &&
                    !(atomic_load(&job->compacted) && newest->revision > chain->until_revision);
-    *ret_since = goes_on ? chain->until_revision : newest->revision;
+    *ret_since = continues ? chain->until_revision : newest->revision;
     return true;
 }
 
@@ -49,7 +49,7 @@ static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__
 static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__BackupChain *chain)
 {
     return chain->keys.len == SR_KEY_ID_BYTES &&
-           memcmp(chain->keys.data, job->context->keys, SR_KEY_ID_BYTES) == 0;
+           memcmp(chain->keys.data, job->context->recovery_keys_id, SR_KEY_ID_BYTES) == 0;
 }
 
 /* Whether the recovery keys have changed since @newest, or since the incremental backups after it.
@@ -63,11 +63,11 @@ static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__Backup
     const char *name = job->config->name;
     const Strongroom__BackupChain *full = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
     const Strongroom__BackupChain *incremental = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
-    if (!job->saw_keys && context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
-        job->saw_keys = true;
-        job->other_keys = has_our_keys(job, full) ? 0 : newest->sequence;
+    if (!job->keys_checked && context->env.feature_level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
+        job->keys_checked = true;
+        job->stale_keys_sequence = has_our_keys(job, full) ? 0 : newest->sequence;
     }
-    return newest->sequence <= job->other_keys ||
+    return newest->sequence <= job->stale_keys_sequence ||
            (incremental != NULL && incremental->keys_since > newest->revision &&
             has_our_keys(job, incremental));
 }
@@ -84,7 +84,7 @@ static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__Ba
 }
 
 /* A restore looks for entries of the audit log only behind a full backup that has some. */
-static bool lacks_audit(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+static bool is_audit_missing(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     return sr_store_audit_span(job->context->store).head.number > 0 &&
            sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_FULL)->audit_until == 0;
@@ -96,10 +96,10 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     uint64_t wall_ms = context->env.wall_ms(context->env.arg);
     bool is_overdue = newest != NULL && is_due_by_elapsed_time(job, newest, wall_ms);
-    return atomic_load(&job->wanted) || is_overdue ||
+    return atomic_load(&job->requested) || is_overdue ||
            (newest != NULL &&
-            (newest->revision <= atomic_load(&job->needed_beyond) ||
-             is_newest_lost(job, catalog, newest) || lacks_audit(job, catalog) ||
+            (newest->revision <= atomic_load(&job->needed_after) ||
+             is_newest_lost(job, catalog, newest) || is_audit_missing(job, catalog) ||
              !sr_backup_can_decrypt(catalog, newest) || /* a new one is signed with the current key, and
                                                      * names the others */
              are_keys_changed(job, catalog, newest))) ||
@@ -109,12 +109,12 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
 static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     int64_t since = 0;
-    uint64_t every_ns = job->context->config->changes_every_ms * UINT64_C(1000000);
+    uint64_t interval_ns = job->context->config->changes_every_ms * UINT64_C(1000000);
     return job_since(job, catalog, &since) &&
            (sr_store_revision(job->context->store) > since ||
             sr_store_audit_span(job->context->store).head.number >
                 sr_backup_audit_since(catalog, job->config->name, since)) &&
-           (job->last_look_ns == 0 || job_now_ns(job) - job->last_look_ns >= every_ns);
+           (job->last_attempt_ns == 0 || job_now_ns(job) - job->last_attempt_ns >= interval_ns);
 }
 
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)

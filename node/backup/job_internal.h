@@ -29,10 +29,10 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
 
 /* Whether all members support feature level @level (proto/level.h), so that its fields may be
  * used. */
-bool job_acts_at(const struct sr_backup_job *job, unsigned level);
+bool job_has_feature_level(const struct sr_backup_job *job, unsigned level);
 
 /* Check from time to time that the backups still exist. */
-void job_look_after(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
+void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
 /* Decide where a new chain goes, before its first backup is made with @claim. This may change the
  * record and the claim's sequence, so read both again.
@@ -61,10 +61,10 @@ bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *cata
 #define JOB_PAUSE_MS 100
 
 /* What the catalogue on this node says about a backup. */
-enum job_fate {
-    JOB_NOT_ENTERED, /* no backup with its sequence or a later one was completed */
-    JOB_ENTERED,     /* the backup is in it */
-    JOB_PASSED /* later backups are in it, and do not show whether this one was completed before */
+enum job_outcome {
+    JOB_NOT_RECORDED, /* no backup with its sequence or a later one was completed */
+    JOB_RECORDED,     /* the backup is in it */
+    JOB_OUTCOME_UNKNOWN /* later backups are in it, and do not show whether this one was completed before */
 };
 
 /* Sleep for JOB_PAUSE_MS. */
@@ -72,10 +72,10 @@ void job_pause(void);
 /* Whether the node stops. */
 bool job_is_stopping(const struct sr_backup_job *job);
 /* Look for @backup in the catalogue on this node. */
-enum job_fate job_fate_of(const struct sr_backup_job *job, const struct sr_backup *backup);
-/* Enter the backup into the catalogue. SR_REJECTED: it cannot get in any more; job_fate_of says
+enum job_outcome job_outcome_of(const struct sr_backup_job *job, const struct sr_backup *backup);
+/* Enter the backup into the catalogue. SR_REJECTED: it cannot get in any more; job_outcome_of says
  * whether it was in. SR_CLOSED: the node stops, and the outcome is not known. */
 int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
-                 bool go_on, struct sr_err *err);
+                 bool keep_claim, struct sr_err *err);
 
 #endif

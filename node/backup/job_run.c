@@ -42,7 +42,7 @@ static enum sr_backup_job_reason reason_of(int status)
 /* ---- Failing ---- */
 
 /* Copy as much of @text as fits, without cutting a character in two. */
-static void cut(char *out, size_t size, const char *text)
+static void copy_truncated(char *out, size_t size, const char *text)
 {
     size_t length = strnlen(text, size - 1);
     while (length > 0 && ((unsigned char)text[length] & 0xc0) == 0x80) {
@@ -53,14 +53,14 @@ static void cut(char *out, size_t size, const char *text)
 }
 
 /* End the claim, so that another member may try at once. */
-static void give_back(struct sr_backup_job *job, uint64_t number, const char *reason)
+static void release_claim(struct sr_backup_job *job, uint64_t number, const char *reason)
 {
     const struct sr_backup_context *context = job->context;
     char text[SR_BACKUP_REASON_BYTES_MAX];
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupFail failed = STRONGROOM__BACKUP_FAIL__INIT;
     atomic_store(&job->claim_number, 0);
-    cut(text, sizeof(text), reason);
+    copy_truncated(text, sizeof(text), reason);
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL;
     change.fail = &failed;
     failed.number = number;
@@ -75,8 +75,8 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
     uint64_t wait_ns = context->config->claim_timeout_ms * UINT64_C(1000000) / 6;
     sr_count(&job->metrics.failed[reason], 1);
     job->not_before_ns =
-        context->env.monotonic_ns(context->env.arg) + (wait_ns << job->failures_in_row);
-    job->failures_in_row += job->failures_in_row < 6 ? 1 : 0;
+        context->env.monotonic_ns(context->env.arg) + (wait_ns << job->consecutive_failures);
+    job->consecutive_failures += job->consecutive_failures < 6 ? 1 : 0;
     sr_log(SR_LOG_WARN, "offsite", "shipment failed", "target=%s kind=%c class=%s reason=\"%s\"",
            job->config->name, job->kind, sr_backup_job_reason_text(reason), text);
 }
@@ -84,17 +84,17 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
 static void fail_backup(struct sr_backup_job *job, const struct sr_backup *backup, uint64_t number,
                         enum sr_backup_job_reason reason, const struct sr_err *err)
 {
-    job->spent_sequence = backup->sequence;
+    job->failed_sequence = backup->sequence;
     job_back_off(job, reason, err->text);
-    give_back(job, number, err->text);
+    release_claim(job, number, err->text);
 }
 
 void job_fail(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
               const struct sr_err *err)
 {
-    job->spent_sequence = claim->sequence;
+    job->failed_sequence = claim->sequence;
     job_back_off(job, reason_of(err->status), err->text);
-    give_back(job, claim->number, err->text);
+    release_claim(job, claim->number, err->text);
 }
 
 /* ---- Before it ---- */
@@ -114,9 +114,9 @@ static int probe(struct sr_backup_job *job, struct sr_err *err)
  * flushed. */
 static void await_flush(const struct sr_backup_job *job)
 {
-    uint64_t wanted = sr_store_applied_index(job->context->store);
+    uint64_t requested = sr_store_applied_index(job->context->store);
     for (unsigned waited_ms = 0; waited_ms < FLUSH_WAIT_MS && !job_is_stopping(job) &&
-                                 sr_store_durable_index(job->context->store) < wanted;
+                                 sr_store_durable_index(job->context->store) < requested;
          waited_ms += JOB_PAUSE_MS) {
         job_pause();
     }
@@ -126,7 +126,7 @@ static void await_flush(const struct sr_backup_job *job)
 
 /* Remove unfinished uploads of killed processes, and backups that need not be kept. If the target
  * is full, this makes room for the next backup. */
-static void tidy(struct sr_backup_job *job, uint64_t prefix_id)
+static void clean_up(struct sr_backup_job *job, uint64_t prefix_id)
 {
     const char *name = job->config->name;
     struct sr_err err = {0};
@@ -148,12 +148,12 @@ static void tidy(struct sr_backup_job *job, uint64_t prefix_id)
 
 static void record_success(struct sr_backup_job *job, const struct sr_backup *backup)
 {
-    uint64_t duration_ms = backup->ended_ms - backup->begun_ms;
+    uint64_t duration_ms = backup->finished_ms - backup->started_ms;
     sr_count(&job->metrics.completed, 1);
     sr_count(&job->metrics.uploaded_bytes, backup->info.bytes);
     sr_gauge_set(&job->metrics.last_bytes, (int64_t)backup->info.bytes);
     sr_gauge_set(&job->metrics.last_duration_ms, (int64_t)duration_ms);
-    job->failures_in_row = 0;
+    job->consecutive_failures = 0;
     atomic_store(&job->compacted, false);
     sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "offsite", "shipped",
            "target=%s kind=%c sequence=%" PRIu64 " since=%" PRId64 " revision=%" PRId64
@@ -168,17 +168,17 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
 {
     const struct sr_backup_context *context = job->context;
     struct sr_err err = {0};
-    bool go_on =
+    bool keep_claim =
         job->kind == SR_ARCHIVE_INCREMENTAL && context->env.rank(context->env.arg) == SR_RANK_FOLLOWER;
-    int status = job_complete(job, backup, number, go_on, &err);
+    int status = job_complete(job, backup, number, keep_claim, &err);
     if (status == SR_OK) {
-        if (!go_on) {
+        if (!keep_claim) {
             atomic_store(&job->claim_number, 0);
         }
         record_success(job, backup);
     } else if (status == SR_REJECTED) {
-        if (job_fate_of(job, backup) == JOB_NOT_ENTERED) {
-            sr_backup_undo(backup);
+        if (job_outcome_of(job, backup) == JOB_NOT_RECORDED) {
+            sr_backup_discard(backup);
         }
         fail_backup(job, backup, number, SR_BACKUP_RECORD, &err);
         sr_backup_job_prune(job); /* the catalogue may be full */
@@ -195,26 +195,26 @@ static bool is_compacted(const struct sr_backup_job *job, const struct sr_backup
 }
 
 /* The backup failed before it was in the catalogue. */
-static void give_up(struct sr_backup_job *job, const struct sr_backup *backup, uint64_t number,
+static void abort_backup(struct sr_backup_job *job, const struct sr_backup *backup, uint64_t number,
                     int status, const struct sr_err *err)
 {
     if (job_is_stopping(job)) {
-        give_back(job, number, "the member that shipped it stops");
-    } else if (atomic_load(&job->lost)) {
+        release_claim(job, number, "the member that shipped it stops");
+    } else if (atomic_load(&job->claim_lost)) {
         fail_backup(job, backup, number, SR_BACKUP_CLAIM, err);
     } else if (is_compacted(job, backup, status)) {
-        atomic_store(&job->full->needed_beyond, backup->since);
+        atomic_store(&job->full->needed_after, backup->since);
         fail_backup(job, backup, number, SR_BACKUP_COMPACTED, err);
     } else {
         fail_backup(job, backup, number, backup->is_target_error ? reason_of(status) : SR_BACKUP_STORE,
                     err);
         if (status == SR_NO_SPACE && backup->is_target_error && job->kind == SR_ARCHIVE_FULL) {
-            tidy(job, backup->prefix_id);
+            clean_up(job, backup->prefix_id);
         }
     }
 }
 
-static bool has_nothing(const struct sr_backup_job *job, const struct sr_backup *backup, int status)
+static bool is_empty_backup(const struct sr_backup_job *job, const struct sr_backup *backup, int status)
 {
     return job->kind == SR_ARCHIVE_INCREMENTAL && !backup->is_target_error &&
            (status == SR_NOT_FOUND || status == SR_INVALID); /* not flushed yet */
@@ -222,7 +222,7 @@ static bool has_nothing(const struct sr_backup_job *job, const struct sr_backup 
 
 /* Whether to start a new chain at the newest full backup. This is needed when the changes after the
  * last incremental one have been compacted away, and possible when the full one is newer. */
-static bool begins_anew(struct sr_backup_job *job, struct sr_backup *backup, int status)
+static bool restart_chain(struct sr_backup_job *job, struct sr_backup *backup, int status)
 {
     int64_t rejected_since = backup->since;
     if (!is_compacted(job, backup, status)) {
@@ -232,35 +232,35 @@ static bool begins_anew(struct sr_backup_job *job, struct sr_backup *backup, int
     return job_since(job, backup->catalog, &backup->since) && backup->since > rejected_since;
 }
 
-static int make_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
+static int run_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
     struct sr_err err = {0};
     int status = probe(job, &err);
     backup->is_target_error = status != SR_OK;
     if (status == SR_OK) {
-        status = sr_backup_make(backup, &err);
+        status = sr_backup_create(backup, &err);
     }
-    if (begins_anew(job, backup, status)) {
-        status = sr_backup_make(backup, &err);
+    if (restart_chain(job, backup, status)) {
+        status = sr_backup_create(backup, &err);
     }
     if (status == SR_OK) {
         return finish_backup(job, backup, number);
     }
-    if (!has_nothing(job, backup, status)) {
-        give_up(job, backup, number, status, &err);
+    if (!is_empty_backup(job, backup, status)) {
+        abort_backup(job, backup, number, status, &err);
     }
     return status;
 }
 
 /* If somebody asks for a full backup, it must contain everything up to that moment. */
-static int make_wanted_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
+static int run_full_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
-    bool wanted = atomic_exchange(&job->wanted, false);
+    bool requested = atomic_exchange(&job->requested, false);
     int64_t revision = sr_store_revision(job->context->store);
     await_flush(job);
-    int status = make_backup(job, backup, number);
-    if (wanted && (status != SR_OK || backup->info.header.revision < revision)) {
-        atomic_store(&job->wanted, true);
+    int status = run_backup(job, backup, number);
+    if (requested && (status != SR_OK || backup->info.header.revision < revision)) {
+        atomic_store(&job->requested, true);
     }
     return status;
 }
@@ -279,24 +279,24 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
         .kind = job->kind,
         .sequence = claim->sequence,
         .prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
-        .lost = &job->lost,
+        .claim_lost = &job->claim_lost,
         .progress_bytes = &job->metrics.progress_bytes,
     };
-    job->last_look_ns = context->env.monotonic_ns(context->env.arg);
+    job->last_attempt_ns = context->env.monotonic_ns(context->env.arg);
     if (job->kind == SR_ARCHIVE_INCREMENTAL && !job_since(job, catalog, &backup.since)) {
         return;
     }
-    if (claim->sequence == job->spent_sequence) {
-        give_back(job, claim->number, "what it shipped failed, and the claim was not given back");
+    if (claim->sequence == job->failed_sequence) {
+        release_claim(job, claim->number, "what it shipped failed, and the claim was not given back");
         return;
     }
     atomic_store(&job->metrics.progress_bytes, 0);
     sr_gauge_set(&job->metrics.in_progress, 1);
-    int status = job->kind == SR_ARCHIVE_FULL ? make_wanted_backup(job, &backup, claim->number)
-                                              : make_backup(job, &backup, claim->number);
+    int status = job->kind == SR_ARCHIVE_FULL ? run_full_backup(job, &backup, claim->number)
+                                              : run_backup(job, &backup, claim->number);
     sr_gauge_set(&job->metrics.in_progress, 0);
     if (job->kind == SR_ARCHIVE_FULL && status == SR_OK) {
-        tidy(job, backup.prefix_id);
+        clean_up(job, backup.prefix_id);
         if (context->env.on_full_backup != NULL) {
             context->env.on_full_backup(context->env.arg, job->config->name, backup.sequence);
         }

@@ -58,8 +58,8 @@ struct sr_backup_job_metrics {
     struct sr_counter completed; /* by this node */
     struct sr_counter uploaded_bytes;
     struct sr_counter failed[SR_BACKUP_JOB_REASON_COUNT];
-    struct sr_counter took_over; /* claims of members that stopped renewing them */
-    struct sr_counter missed;    /* times that this node did not find a backup */
+    struct sr_counter takeovers; /* claims of members that stopped renewing them */
+    struct sr_counter missing_detected;    /* times that this node did not find a backup */
     struct sr_counter pruned;    /* archives removed */
     struct sr_gauge in_progress;    /* 1: now */
     struct sr_gauge last_bytes;  /* of the last backup by this node */

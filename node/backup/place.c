@@ -45,7 +45,7 @@ struct head {
     size_t size;
 };
 
-static int take_head(void *arg, const void *data, size_t size, struct sr_err *err)
+static int append_head(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     struct head *head = arg;
     if (size > sizeof(head->data) - head->size) {
@@ -64,7 +64,7 @@ bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_p
     struct head head = {0};
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_ARCHIVE, name);
-    int status = sr_target_get(target, name, 0, sizeof(head.data), take_head, &head, &ignored);
+    int status = sr_target_get(target, name, 0, sizeof(head.data), append_head, &head, &ignored);
     return status == SR_OK && sr_backup_is_own_archive(catalog, (struct sr_bytes){head.data, head.size});
 }
 
@@ -101,37 +101,37 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
     size_t size = 0;
     size_t count = list_tester_keys(catalog, context, keys);
     sr_test_result_name(parts->cluster_id, parts->sequence, name);
-    bool is =
+    bool is_own =
         sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) == SR_OK &&
         sr_test_result_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &result,
                       &ignored) == SR_OK;
     strongroom__restore_test_result__free_unpacked(result, NULL);
     sr_free(data);
-    return is;
+    return is_own;
 }
 
 /* ---- All ---- */
 
-#define LOOKED_AT_MAX 1024
+#define SCANNED_MAX 1024
 
-struct looking {
+struct scan {
     struct sr_prefix_contents *found;
     struct sr_object_parts last;
-    struct sr_object_parts list[LOOKED_AT_MAX]; /* the newest manifests, as a ring */
+    struct sr_object_parts list[SCANNED_MAX]; /* the newest manifests, as a ring */
     size_t count;
 };
 
-static int take_object(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int scan_object(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    struct looking *looking = arg;
+    struct scan *scan = arg;
     struct sr_object_parts parts;
     (void)err;
     if (sr_object_parse(object->name, &parts)) {
-        looking->found->highest =
-            parts.sequence > looking->found->highest ? parts.sequence : looking->found->highest;
-        looking->last = parts;
+        scan->found->highest =
+            parts.sequence > scan->found->highest ? parts.sequence : scan->found->highest;
+        scan->last = parts;
         if (parts.type == SR_OBJECT_MANIFEST) {
-            looking->list[looking->count++ % LOOKED_AT_MAX] = parts;
+            scan->list[scan->count++ % SCANNED_MAX] = parts;
         }
     }
     return SR_OK;
@@ -139,22 +139,22 @@ static int take_object(void *arg, const struct sr_target_object *object, struct 
 
 /* Whether the newest changes at @prefix_id are somebody else's. They may outlive their full backups. */
 static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
-                           const Strongroom__BackupCatalog *catalog, bool *ret_others,
+                           const Strongroom__BackupCatalog *catalog, bool *ret_foreign,
                            struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_prefix_contents found = {0};
-    struct looking *looking = sr_zalloc(sizeof(*looking));
-    looking->found = &found;
+    struct scan *scan = sr_zalloc(sizeof(*scan));
+    scan->found = &found;
     sr_object_prefix(prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
-    int status = sr_target_list(target, prefix, take_object, looking, err);
-    if (status == SR_OK && looking->count > 0) {
+    int status = sr_target_list(target, prefix, scan_object, scan, err);
+    if (status == SR_OK && scan->count > 0) {
         enum sr_owner owner = SR_OWNER_NONE;
-        status = sr_prefix_find_owner(target, &looking->list[(looking->count - 1) % LOOKED_AT_MAX],
+        status = sr_prefix_find_owner(target, &scan->list[(scan->count - 1) % SCANNED_MAX],
                                 catalog, NULL, &owner, err);
-        *ret_others = owner == SR_OWNER_FOREIGN;
+        *ret_foreign = owner == SR_OWNER_FOREIGN;
     }
-    sr_free(looking);
+    sr_free(scan);
     return status;
 }
 
@@ -165,25 +165,25 @@ int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive
                   struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    struct looking *looking = sr_zalloc(sizeof(*looking));
+    struct scan *scan = sr_zalloc(sizeof(*scan));
     *ret = (struct sr_prefix_contents){0};
-    looking->found = ret;
+    scan->found = ret;
     sr_object_prefix(prefix_id, kind, prefix);
-    int status = sr_target_list(target, prefix, take_object, looking, err);
-    size_t count = looking->count < LOOKED_AT_MAX ? looking->count : LOOKED_AT_MAX;
-    for (size_t i = 0; status == SR_OK && kind == SR_ARCHIVE_FULL && !ret->others && i < count;
+    int status = sr_target_list(target, prefix, scan_object, scan, err);
+    size_t count = scan->count < SCANNED_MAX ? scan->count : SCANNED_MAX;
+    for (size_t i = 0; status == SR_OK && kind == SR_ARCHIVE_FULL && !ret->has_foreign && i < count;
          i++) {
         enum sr_owner owner = SR_OWNER_NONE;
-        status = sr_prefix_find_owner(target, &looking->list[i], catalog, NULL, &owner, err);
-        ret->others = owner == SR_OWNER_FOREIGN;
+        status = sr_prefix_find_owner(target, &scan->list[i], catalog, NULL, &owner, err);
+        ret->has_foreign = owner == SR_OWNER_FOREIGN;
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
         /* Somebody has begun to make backups here, perhaps just now. */
-        ret->others = !sr_prefix_is_own_archive(target, &looking->last, catalog);
+        ret->has_foreign = !sr_prefix_is_own_archive(target, &scan->last, catalog);
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && ret->highest == 0) {
-        status = check_incremental_owner(target, prefix_id, catalog, &ret->others, err);
+        status = check_incremental_owner(target, prefix_id, catalog, &ret->has_foreign, err);
     }
-    sr_free(looking);
+    sr_free(scan);
     return status;
 }

@@ -43,7 +43,7 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
 /* What is already there, where a chain would begin. */
 struct sr_prefix_contents {
     uint64_t highest; /* sequence; 0: nothing is there */
-    bool others;      /* some of it belongs to somebody else */
+    bool has_foreign;      /* some of it belongs to somebody else */
 };
 int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
                   const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,

@@ -14,7 +14,7 @@
 #include "proto/level.h"
 
 /* How often to look, as a multiple of claim_timeout_ms. */
-#define EVERY 10
+#define CHECK_INTERVAL_FACTOR 10
 
 struct seen {
     const Strongroom__BackupCatalog *catalog;
@@ -51,16 +51,16 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
     report.sequence = sequence;
     report.incremental_until = incremental_until;
     report.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
-    sr_count(&job->metrics.missed, missing ? 1 : 0);
+    sr_count(&job->metrics.missing_detected, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "offsite",
            missing ? "what was shipped is not there any more" : "what was missing is there again",
            "target=%s kind=%c sequence=%" PRIu64 " revision=%" PRId64, job->config->name, job->kind,
            sequence, incremental_until);
-    if (job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
+    if (job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
         (void)job_propose(job, &change); /* if this fails, the next look tries again */
-    } else if (missing && job->kind == SR_ARCHIVE_FULL && sequence > job->missed_sequence) {
-        job->missed_sequence = sequence;
-        atomic_store(&job->wanted, true);
+    } else if (missing && job->kind == SR_ARCHIVE_FULL && sequence > job->missing_sequence) {
+        job->missing_sequence = sequence;
+        atomic_store(&job->requested, true);
     }
 }
 
@@ -108,29 +108,29 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Back
                             const Strongroom__BackupChain *chain, uint64_t prefix_id)
 {
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
-    bool is_needed = newest != NULL && job->looked_revision > newest->revision &&
-                     job->looked_revision > chain->since_revision &&
-                     job->looked_revision < chain->until_revision;
+    bool is_needed = newest != NULL && job->checked_revision > newest->revision &&
+                     job->checked_revision > chain->since_revision &&
+                     job->checked_revision < chain->until_revision;
     if (chain->since_revision != chain->until_revision &&
         (is_incremental_missing(job, prefix_id, chain->last_sequence, chain->until_revision) ||
-         (is_needed && is_incremental_missing(job, prefix_id, job->looked_sequence, job->looked_revision)))) {
+         (is_needed && is_incremental_missing(job, prefix_id, job->checked_sequence, job->checked_revision)))) {
         report_missing(job, 0, chain->until_revision, true);
     }
-    job->looked_sequence = chain->last_sequence;
-    job->looked_revision = chain->until_revision;
+    job->checked_sequence = chain->last_sequence;
+    job->checked_revision = chain->until_revision;
 }
 
-void job_look_after(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
     uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
-    uint64_t every_ns = EVERY * context->config->claim_timeout_ms * UINT64_C(1000000);
+    uint64_t interval_ns = CHECK_INTERVAL_FACTOR * context->config->claim_timeout_ms * UINT64_C(1000000);
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);
-    if (chain == NULL || chain->last_sequence == 0 || now_ns - job->looked_ns < every_ns) {
+    if (chain == NULL || chain->last_sequence == 0 || now_ns - job->checked_ns < interval_ns) {
         return;
     }
     uint64_t prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id);
-    job->looked_ns = now_ns;
+    job->checked_ns = now_ns;
     if (job->kind == SR_ARCHIVE_FULL) {
         check_full_backups(job, catalog, prefix_id);
     } else {

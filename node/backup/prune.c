@@ -30,24 +30,24 @@
 /* ---- What is there ---- */
 
 /* For each backup in the list: which of its objects exist. */
-struct there {
+struct listing {
     struct prune *prune;
     unsigned *types; /* bits */
     uint64_t newest_ms;
 };
 
-static int each_there(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int each_listed(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    struct there *there = arg;
-    const struct prune *prune = there->prune;
+    struct listing *listing = arg;
+    const struct prune *prune = listing->prune;
     struct sr_object_parts parts;
     (void)err;
-    there->newest_ms =
-        object->modified_ms > there->newest_ms ? object->modified_ms : there->newest_ms;
+    listing->newest_ms =
+        object->modified_ms > listing->newest_ms ? object->modified_ms : listing->newest_ms;
     for (size_t i = 0; sr_object_parse(object->name, &parts) && i < prune->count; i++) {
         if (prune->list[i].sequence == parts.sequence &&
             prune->list[i].revision == parts.revision) {
-            there->types[i] |= 1u << parts.type;
+            listing->types[i] |= 1u << parts.type;
         }
     }
     return SR_OK;
@@ -61,22 +61,22 @@ static int each_there(void *arg, const struct sr_target_object *object, struct s
 static void mark_missing(struct prune *prune)
 {
     static const unsigned both = 1u << SR_OBJECT_ARCHIVE | 1u << SR_OBJECT_MANIFEST;
-    struct there there = {.prune = prune,
-                          .types = sr_calloc(prune->count + 1, sizeof(*there.types))};
+    struct listing listing = {.prune = prune,
+                          .types = sr_calloc(prune->count + 1, sizeof(*listing.types))};
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_prefix(prune->prefix_id, SR_ARCHIVE_FULL, prefix);
-    int status = sr_target_list(prune->job->target, prefix, each_there, &there, &err);
-    if (there.newest_ms > 0 && there.newest_ms < prune->now_ms) {
-        prune->now_ms = there.newest_ms;
+    int status = sr_target_list(prune->job->target, prefix, each_listed, &listing, &err);
+    if (listing.newest_ms > 0 && listing.newest_ms < prune->now_ms) {
+        prune->now_ms = listing.newest_ms;
     }
     uint64_t now_ms = prune->now_ms;
-    bool is_all = status == SR_OK && prune->count > 0 && there.types[prune->count - 1] == both;
-    for (size_t i = 0; is_all && i < prune->count; i++) {
+    bool is_complete = status == SR_OK && prune->count > 0 && listing.types[prune->count - 1] == both;
+    for (size_t i = 0; is_complete && i < prune->count; i++) {
         uint64_t since_ms = prune->list[i].missing_ms;
-        prune->list[i].missing_ms = there.types[i] == both ? 0 : since_ms != 0 ? since_ms : now_ms;
+        prune->list[i].missing_ms = listing.types[i] == both ? 0 : since_ms != 0 ? since_ms : now_ms;
     }
-    sr_free(there.types);
+    sr_free(listing.types);
 }
 
 /* ---- Full backups ---- */
@@ -90,7 +90,7 @@ static void list_entries(struct prune *prune)
             prune->list[prune->count++] = (struct sr_retained){
                 .sequence = entry->sequence,
                 .revision = entry->revision,
-                .begun_ms = entry->started_ms,
+                .started_ms = entry->started_ms,
                 .locked_until_ms = entry->locked_until_ms,
                 .tested = entry->test_passed,
                 .failed = entry->tested_ms > 0 && !entry->test_passed,
@@ -111,21 +111,21 @@ static bool is_locked(const struct prune *prune, const struct sr_target_object *
 /* Backups up to this sequence are older than our chain. They were found when the chain began. Or
  * the target's name had been forgotten, and came back while some members could not yet record what
  * they found. */
-static uint64_t before_chain(const struct prune *prune, enum sr_archive_kind kind)
+static uint64_t chain_start(const struct prune *prune, enum sr_archive_kind kind)
 {
     const Strongroom__BackupChain *chain =
         sr_backup_chain(prune->catalog, prune->job->config->name, kind);
-    uint64_t forgotten = prune->catalog->removed_sequence;
+    uint64_t removed = prune->catalog->removed_sequence;
     if (chain == NULL) {
         return UINT64_MAX;
     }
-    bool is_after = kind == SR_ARCHIVE_FULL || chain->oldest_sequence > forgotten;
-    return is_after && forgotten > chain->first_sequence ? forgotten : chain->first_sequence;
+    bool is_after = kind == SR_ARCHIVE_FULL || chain->oldest_sequence > removed;
+    return is_after && removed > chain->first_sequence ? removed : chain->first_sequence;
 }
 
 /* Select strays: full backups that are in no catalogue, but between others of our chain. Nobody
  * will ever complete them. */
-static int each_stray(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int each_orphan(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     (void)err;
     struct batch *batch = arg;
@@ -133,17 +133,17 @@ static int each_stray(void *arg, const struct sr_target_object *object, struct s
     const char *target = prune->job->config->name;
     const Strongroom__BackupChain *chain = sr_backup_chain(prune->catalog, target, SR_ARCHIVE_FULL);
     struct sr_object_parts parts;
-    bool is_stray = chain != NULL && sr_object_parse(object->name, &parts) &&
+    bool is_orphan = chain != NULL && sr_object_parse(object->name, &parts) &&
                     parts.kind == SR_ARCHIVE_FULL &&
-                    parts.sequence > before_chain(prune, SR_ARCHIVE_FULL) &&
+                    parts.sequence > chain_start(prune, SR_ARCHIVE_FULL) &&
                     parts.sequence < chain->last_sequence &&
                     sr_backup_entry(prune->catalog, target, parts.sequence) == NULL;
-    return is_stray && !is_locked(prune, object) ? prune_add_to_batch(batch, &parts) : SR_OK;
+    return is_orphan && !is_locked(prune, object) ? prune_add_to_batch(batch, &parts) : SR_OK;
 }
 
 /* ---- Changes ---- */
 
-static bool is_old(const struct prune *prune, const struct sr_target_object *object)
+static bool is_expired(const struct prune *prune, const struct sr_target_object *object)
 {
     uint64_t days = prune->job->context->config->retention.changes_days;
     return object->modified_ms > 0 && object->modified_ms + days * DAY_MS < prune->now_ms &&
@@ -163,14 +163,14 @@ static int each_incremental(void *arg, const struct sr_target_object *object, st
     if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_INCREMENTAL) {
         return SR_OK;
     }
-    if (chain != NULL && parts.sequence <= before_chain(prune, SR_ARCHIVE_INCREMENTAL)) {
+    if (chain != NULL && parts.sequence <= chain_start(prune, SR_ARCHIVE_INCREMENTAL)) {
         return SR_OK;
     }
     if (parts.revision < prune->incremental_revision) {
         return SR_OK; /* not ours: our revisions ascend */
     }
     if (chain == NULL || parts.sequence >= chain->last_sequence ||
-        parts.revision > prune->incremental_until || !is_old(prune, object)) {
+        parts.revision > prune->incremental_until || !is_expired(prune, object)) {
         if (prune->incremental_before > parts.sequence) { /* its other object was counted */
             prune->incremental_before = parts.sequence;
         }
@@ -195,7 +195,7 @@ static int each_expired_incremental(void *arg, const struct sr_target_object *ob
     if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_INCREMENTAL) {
         return SR_OK;
     }
-    if (parts.sequence <= before_chain(batch->prune, SR_ARCHIVE_INCREMENTAL)) {
+    if (parts.sequence <= chain_start(batch->prune, SR_ARCHIVE_INCREMENTAL)) {
         return SR_OK;
     }
     return parts.sequence < batch->prune->incremental_before ? prune_add_to_batch(batch, &parts)
@@ -227,33 +227,33 @@ static size_t last_tested(const struct prune *prune)
 }
 
 /* Remove them from the catalogue. False: there is nothing to remove at the target. */
-static bool announce(const struct prune *prune)
+static bool propose_prune(const struct prune *prune)
 {
     uint64_t *sequences = sr_alloc((prune->count + 1) * sizeof(*sequences));
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__BackupPrune gone = STRONGROOM__BACKUP_PRUNE__INIT;
+    Strongroom__BackupPrune request = STRONGROOM__BACKUP_PRUNE__INIT;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE;
-    change.prune = &gone;
-    gone.target = prune->job->config->name;
-    gone.sequence = sequences;
+    change.prune = &request;
+    request.target = prune->job->config->name;
+    request.sequence = sequences;
     for (size_t i = 0; i < prune->count; i++) {
         if (!prune->list[i].keep && i != last_tested(prune)) {
-            sequences[gone.n_sequence++] = prune->list[i].sequence;
+            sequences[request.n_sequence++] = prune->list[i].sequence;
         }
     }
-    gone.incremental_before = prune->incremental_before;
-    gone.incremental_objects = prune->incremental_objects;
-    gone.incremental_bytes = prune->incremental_bytes;
-    gone.incremental_until =
-        job_acts_at(prune->job, SR_FEATURE_LEVEL_TRUST) ? prune->incremental_revision : 0;
-    bool any = gone.n_sequence > 0 || gone.incremental_before > 0;
+    request.incremental_before = prune->incremental_before;
+    request.incremental_objects = prune->incremental_objects;
+    request.incremental_bytes = prune->incremental_bytes;
+    request.incremental_until =
+        job_has_feature_level(prune->job, SR_FEATURE_LEVEL_TRUST) ? prune->incremental_revision : 0;
+    bool any = request.n_sequence > 0 || request.incremental_before > 0;
     enum sr_api_error error = any ? job_propose(prune->job, &change) : SR_API_NONE;
     if (error != SR_API_NONE) {
         sr_log(SR_LOG_WARN, "offsite", "nothing is pruned, ignoring", "target=%s reason=\"%s\"",
                prune->job->config->name, sr_api_error_text(error));
     } else if (any) {
         sr_log(SR_LOG_INFO, "offsite", "pruned", "target=%s full=%zu changes=%" PRIu64,
-               prune->job->config->name, gone.n_sequence, gone.incremental_objects);
+               prune->job->config->name, request.n_sequence, request.incremental_objects);
     }
     sr_free(sequences);
     return any && error == SR_API_NONE;
@@ -266,8 +266,8 @@ static void prune_all(struct prune *prune)
     (void)sr_retention_decide(prune->job->context->config, prune->list, prune->count,
                               prune->now_ms);
     find_incrementals(prune);
-    prune_remove_listed(prune, SR_ARCHIVE_FULL, each_stray);
-    if (!announce(prune)) {
+    prune_remove_listed(prune, SR_ARCHIVE_FULL, each_orphan);
+    if (!propose_prune(prune)) {
         return;
     }
     for (size_t i = 0; !prune->is_denied && i < prune->count; i++) {

@@ -16,14 +16,14 @@
 
 #define RESULT_BYTES_MAX ((size_t)64 * 1024)
 /* How far the clock of the tester may be ahead of ours. */
-#define AHEAD_MS     UINT64_C(300000)
+#define CLOCK_SKEW_MS_MAX     UINT64_C(300000)
 #define ATTEMPTS_MAX 20
 #define PAUSE_MS     100
 #define LIST_MAX     64 /* results that are read in one round: those of the newest backups */
 
 /* ---- Publishing ---- */
 
-static bool is_decided(enum sr_api_error error)
+static bool is_final_error(enum sr_api_error error)
 {
     return error == SR_API_BACKUP_NOT_FOUND || error == SR_API_BACKUP_INVALID ||
            error == SR_API_BACKUP_NO_CATALOG || error == SR_API_BACKUP_LEVEL ||
@@ -43,7 +43,7 @@ bool restore_test_publish(struct restore_test_job *job, const Strongroom__Backup
     change.restore_test = cast.out;
     for (unsigned i = 0; i < ATTEMPTS_MAX && !atomic_load(&tests->stopping); i++) {
         error = tests->options.env.change(tests->options.env.arg, &change);
-        if (error == SR_API_NONE || is_decided(error)) {
+        if (error == SR_API_NONE || is_final_error(error)) {
             break;
         }
         (void)sr_clock_sleep(PAUSE_MS, &tests->stopping);
@@ -65,7 +65,7 @@ static bool equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
 }
 
 /* Whether @result is about @entry, and newer than what is known. */
-static bool is_news(const struct restore_test_job *job, const Strongroom__BackupEntry *entry,
+static bool is_newer(const struct restore_test_job *job, const Strongroom__BackupEntry *entry,
                     const Strongroom__RestoreTestResult *result)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
@@ -73,10 +73,10 @@ static bool is_news(const struct restore_test_job *job, const Strongroom__Backup
     return result->sequence == entry->sequence && equal(&result->archive_id, &entry->archive_id) &&
            equal(&result->manifest_sha256, &entry->manifest_sha256) &&
            strcmp(result->target, job->config->name) == 0 && result->finished_ms > entry->tested_ms &&
-           result->finished_ms <= now_ms + AHEAD_MS;
+           result->finished_ms <= now_ms + CLOCK_SKEW_MS_MAX;
 }
 
-static bool enter_result(struct restore_test_job *job, const Strongroom__BackupEntry *entry,
+static bool import_result(struct restore_test_job *job, const Strongroom__BackupEntry *entry,
                          const Strongroom__RestoreTestResult *result)
 {
     Strongroom__BackupRestoreTest outcome = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
@@ -124,7 +124,7 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupC
                err.text);
         return false;
     }
-    bool imported = is_news(job, entry, result) && enter_result(job, entry, result);
+    bool imported = is_newer(job, entry, result) && import_result(job, entry, result);
     strongroom__restore_test_result__free_unpacked(result, NULL);
     return imported;
 }

@@ -39,20 +39,20 @@ static enum sr_restore_test_reason reason_of(int status)
 }
 
 /* Wait before the next attempt, longer each time. */
-static void rest(struct restore_test_job *job)
+static void back_off(struct restore_test_job *job)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t wait_ns = options->config->claim_timeout_ms * UINT64_C(1000000);
     job->not_before_ns =
-        options->env.monotonic_ns(options->env.arg) + (wait_ns << job->failures_in_row);
-    job->failures_in_row += job->failures_in_row < SHIFT_MAX ? 1 : 0;
+        options->env.monotonic_ns(options->env.arg) + (wait_ns << job->consecutive_failures);
+    job->consecutive_failures += job->consecutive_failures < SHIFT_MAX ? 1 : 0;
 }
 
 /* The test could not run. */
-static void put_off(struct restore_test_job *job, enum sr_restore_test_reason reason,
+static void postpone(struct restore_test_job *job, enum sr_restore_test_reason reason,
                     const char *text)
 {
-    rest(job);
+    back_off(job);
     sr_count(&job->metrics.failed[reason], 1);
     sr_log(SR_LOG_WARN, "offsite", "a drill could not be made",
            "target=%s sequence=%" PRIu64 " class=%s reason=\"%s\"", job->config->name,
@@ -82,9 +82,9 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     outcome.success = body->success;
     outcome.reason = body->reason;
     if (restore_test_publish(job, &outcome)) {
-        job->failures_in_row = 0;
+        job->consecutive_failures = 0;
     } else {
-        rest(job); /* the next attempt reads the proof, if it was stored */
+        back_off(job); /* the next attempt reads the proof, if it was stored */
     }
 }
 
@@ -120,7 +120,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
     if (status != SR_OK) {
         return status;
     }
-    struct sr_restore_test_options wanted = {
+    struct sr_restore_test_options test_options = {
         .target = job->target,
         .cluster_id = job->prefix_id,
         .target_name = job->config->name,
@@ -139,7 +139,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
         .arg = options->env.arg,
         .stop = &tests->stopping,
     };
-    status = sr_restore_test(&wanted, ret, err);
+    status = sr_restore_test(&test_options, ret, err);
     sr_backup_secret_free(secret);
     return status;
 }
@@ -149,9 +149,9 @@ static bool is_erasing(const struct restore_test_job *job)
 {
     Strongroom__ErasureState *catalog = sr_store_erasure(job->tests->options.store);
     const Strongroom__ErasureTarget *target = sr_erasure_target(catalog, job->config->name);
-    bool is = target->destroyed < catalog->erasures && target->error[0] == 0;
+    bool erasing = target->destroyed < catalog->erasures && target->error[0] == 0;
     sr_erasure_free(catalog);
-    return is;
+    return erasing;
 }
 
 void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
@@ -163,20 +163,20 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
         return;
     }
     struct sr_subjects *subjects = sr_store_subjects(job->tests->options.store);
-    sr_subjects_lend(subjects);
+    sr_subjects_export_begin(subjects);
     if (is_erasing(job)) {
-        sr_subjects_take_back(subjects);
+        sr_subjects_export_end(subjects);
         return;
     }
     sr_gauge_set(&job->metrics.in_progress, 1);
     int status = test_backup(job, catalog, entry, &result, &err);
     sr_gauge_set(&job->metrics.in_progress, 0);
-    sr_subjects_take_back(subjects);
+    sr_subjects_export_end(subjects);
     if (status == SR_OK) {
         log_result(job, result);
         publish_result(job, entry, result);
     } else if (!atomic_load(&job->tests->stopping)) {
-        put_off(job, reason_of(status), err.text);
+        postpone(job, reason_of(status), err.text);
     }
     sr_restore_test_result_close(result);
 }

@@ -45,7 +45,7 @@ static void track_newest(struct restore_test_job *job, const Strongroom__BackupE
         job->seen_sequence = newest->sequence;
         job->seen_ns = now_ns(job->tests);
         job->not_before_ns = 0;
-        job->failures_in_row = 0;
+        job->consecutive_failures = 0;
     }
 }
 
@@ -66,15 +66,15 @@ static uint64_t grace_period_ns(const struct restore_test_job *job,
     uint64_t backed_up_ms =
         newest->finished_ms > newest->started_ms ? newest->finished_ms - newest->started_ms : 0;
     uint64_t test_ms = tested == NULL ? 0 : tested->test_duration_ms;
-    uint64_t least_ns = GRACE_FACTOR * timeout_ns(job->tests);
-    uint64_t grace_ns = least_ns + 4 * (backed_up_ms + test_ms) * UINT64_C(1000000);
+    uint64_t min_ns = GRACE_FACTOR * timeout_ns(job->tests);
+    uint64_t grace_ns = min_ns + 4 * (backed_up_ms + test_ms) * UINT64_C(1000000);
     grace_ns += grace_ns / 8 * (options->member_id % 8);
     return rank == SR_RANK_LEADER ? 2 * grace_ns : grace_ns;
 }
 
 /* Whether enough time has passed since the last test. A test with a time in the future had a wrong
  * clock and does not count. Otherwise there would be none until that time has come. */
-static bool has_rested(const struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
+static bool has_interval_elapsed(const struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t now_ms = options->env.wall_ms(options->env.arg);
@@ -93,11 +93,11 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__BackupC
                    const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests *tests = job->tests;
-    bool is_turn = is_ours(job, newest) ||
+    bool is_eligible = is_ours(job, newest) ||
                    now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
     return tests->options.config->drill && newest->tested_ms == 0 &&
-           sr_backup_can_decrypt(catalog, newest) && is_turn && now_ns(tests) >= job->not_before_ns &&
-           has_rested(job, catalog);
+           sr_backup_can_decrypt(catalog, newest) && is_eligible && now_ns(tests) >= job->not_before_ns &&
+           has_interval_elapsed(job, catalog);
 }
 
 /* Whether to look for results of other machines. The member that made the last backup does it
@@ -105,13 +105,13 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__BackupC
 static bool are_results_due(const struct restore_test_job *job,
                             const Strongroom__BackupEntry *newest)
 {
-    uint64_t every_ns = GRACE_FACTOR * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
-    return job->results_ns == 0 || now_ns(job->tests) - job->results_ns >= every_ns;
+    uint64_t interval_ns = GRACE_FACTOR * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
+    return job->results_ns == 0 || now_ns(job->tests) - job->results_ns >= interval_ns;
 }
 
 /* ---- A round ---- */
 
-static void look_for_results(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
+static void poll_target(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_restore_tests *tests = job->tests;
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
@@ -140,7 +140,7 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
         }
         if (catalog->public_key.len == SR_SIGNING_BYTES) {
             memcpy(tests->tester_keys[0], catalog->public_key.data, SR_SIGNING_BYTES);
-            look_for_results(&tests->jobs[i], catalog);
+            poll_target(&tests->jobs[i], catalog);
         }
         strongroom__backup_catalog__free_unpacked(catalog, NULL);
     }
@@ -149,7 +149,7 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
 /* ---- The thread ---- */
 
 /* Wait for the next round. False: there is none. */
-static bool wait_a_round(struct sr_restore_tests *tests)
+static bool wait_for_tick(struct sr_restore_tests *tests)
 {
     uint64_t until_ns = sr_clock_monotonic_ns() + TICK_MS * UINT64_C(1000000);
     pthread_mutex_lock(&tests->mutex);
@@ -165,7 +165,7 @@ static void *run_tests(void *arg)
 {
     struct sr_restore_tests *tests = arg;
     sr_background_thread();
-    while (wait_a_round(tests)) {
+    while (wait_for_tick(tests)) {
         sr_restore_tests_step(tests);
     }
     return NULL;
@@ -254,7 +254,7 @@ static int prepare(struct sr_restore_tests *tests, struct sr_err *err)
         (int)sizeof(tests->path)) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }
-    int status = options->is_successor ? SR_OK : sr_copy_remove(tests->path, err);
+    int status = options->is_successor ? SR_OK : sr_tree_remove(tests->path, err);
     if (status == SR_OK) {
         status = read_keys(tests, err);
     }

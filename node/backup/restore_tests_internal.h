@@ -27,7 +27,7 @@ struct restore_test_job {
     uint64_t seen_sequence; /* the newest snapshot, */
     uint64_t seen_ns;       /* and since when this node has known it */
     uint64_t not_before_ns; /* after a failure */
-    unsigned failures_in_row;
+    unsigned consecutive_failures;
     uint64_t results_ns; /* when results were last read; 0: never */
 };
 

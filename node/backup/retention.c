@@ -37,7 +37,7 @@ static void choose_dates(const struct sr_retained *list, size_t count, bool *cho
     size_t last = 0;
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < i; k++) {
-            if (list[k].begun_ms <= list[i].begun_ms && length[k] >= length[i]) {
+            if (list[k].started_ms <= list[i].started_ms && length[k] >= length[i]) {
                 length[i] = length[k] + 1;
                 before[i] = k + 1;
             }
@@ -52,47 +52,47 @@ static void choose_dates(const struct sr_retained *list, size_t count, bool *cho
 }
 
 /* Set the times. A backup outside the series is limited by its neighbours in it. */
-static void date(struct sr_retained *list, size_t count)
+static void correct_times(struct sr_retained *list, size_t count)
 {
     bool *chosen = sr_calloc(count + 1, sizeof(*chosen));
-    uint64_t least_ms = 0;
-    uint64_t most_ms = UINT64_MAX;
+    uint64_t min_ms = 0;
+    uint64_t max_ms = UINT64_MAX;
     if (count > 0) {
         choose_dates(list, count, chosen);
     }
     for (size_t i = 0; i < count; i++) {
-        least_ms = chosen[i] ? list[i].begun_ms : least_ms;
-        list[i].time_ms = list[i].begun_ms > least_ms ? list[i].begun_ms : least_ms;
+        min_ms = chosen[i] ? list[i].started_ms : min_ms;
+        list[i].time_ms = list[i].started_ms > min_ms ? list[i].started_ms : min_ms;
     }
     for (size_t i = count; i > 0; i--) {
-        most_ms = chosen[i - 1] ? list[i - 1].begun_ms : most_ms;
-        list[i - 1].time_ms = list[i - 1].time_ms < most_ms ? list[i - 1].time_ms : most_ms;
+        max_ms = chosen[i - 1] ? list[i - 1].started_ms : max_ms;
+        list[i - 1].time_ms = list[i - 1].time_ms < max_ms ? list[i - 1].time_ms : max_ms;
     }
     sr_free(chosen);
 }
 
 /* ---- Rules ---- */
 
-static bool is_good(const struct sr_retained *one)
+static bool is_good(const struct sr_retained *backup)
 {
-    return !one->failed && one->missing_ms == 0;
+    return !backup->failed && backup->missing_ms == 0;
 }
 
-static void keep_last(struct sr_retained *list, size_t count, unsigned wanted)
+static void keep_last(struct sr_retained *list, size_t count, unsigned limit)
 {
     size_t good = 0;
     size_t all = 0;
     bool tested = false;
     for (size_t i = count; i > 0; i--) {
-        struct sr_retained *one = &list[i - 1];
-        if (one->missing_ms != 0) {
+        struct sr_retained *backup = &list[i - 1];
+        if (backup->missing_ms != 0) {
             continue;
         }
-        bool last_tested = one->tested && !tested;
-        tested = tested || one->tested;
-        good += one->failed ? 0 : 1;
+        bool last_tested = backup->tested && !tested;
+        tested = tested || backup->tested;
+        good += backup->failed ? 0 : 1;
         all++;
-        one->keep = (one->failed ? all : good) <= wanted || last_tested;
+        backup->keep = (backup->failed ? all : good) <= limit || last_tested;
     }
 }
 
@@ -101,30 +101,30 @@ static struct sr_retained *best_of(struct sr_retained *list, size_t first, size_
 {
     struct sr_retained *best = NULL;
     for (size_t i = end; i > first; i--) {
-        struct sr_retained *one = &list[i - 1];
-        if (one->missing_ms == 0 &&
-            (best == NULL || (best->failed && !one->failed) || (!best->tested && one->tested))) {
-            best = one;
+        struct sr_retained *backup = &list[i - 1];
+        if (backup->missing_ms == 0 &&
+            (best == NULL || (best->failed && !backup->failed) || (!best->tested && backup->tested))) {
+            best = backup;
         }
     }
     return best;
 }
 
-/* Keep one backup of each of the newest @wanted periods. Periods that have only failed ones do not
+/* Keep one backup of each of the newest @limit periods. Periods that have only failed ones do not
  * count. */
 static void keep_periods(struct sr_retained *list, size_t count, enum period period,
-                         unsigned wanted)
+                         unsigned limit)
 {
     unsigned good = 0;
     unsigned bad = 0;
-    for (size_t end = count, first; end > 0 && good < wanted; end = first) {
+    for (size_t end = count, first; end > 0 && good < limit; end = first) {
         long number = number_of(period, list[end - 1].time_ms);
         first = end - 1;
         while (first > 0 && number_of(period, list[first - 1].time_ms) == number) {
             first--;
         }
         struct sr_retained *best = best_of(list, first, end);
-        if (best != NULL && (!best->failed || bad < wanted)) {
+        if (best != NULL && (!best->failed || bad < limit)) {
             best->keep = true;
             good += best->failed ? 0 : 1;
             bad += best->failed ? 1 : 0;
@@ -181,9 +181,9 @@ static void keep_locked(const struct sr_config_backup *config, struct sr_retaine
 {
     size_t kept = count_kept(list, count);
     for (size_t i = count; i > 0 && kept < sr_config_backup_capacity(config->targets_count); i--) {
-        struct sr_retained *one = &list[i - 1];
-        if (!one->keep && one->missing_ms == 0 && one->locked_until_ms > now_ms) {
-            one->keep = true;
+        struct sr_retained *backup = &list[i - 1];
+        if (!backup->keep && backup->missing_ms == 0 && backup->locked_until_ms > now_ms) {
+            backup->keep = true;
             kept++;
         }
     }
@@ -199,7 +199,7 @@ static void keep_calendar(const struct sr_config_backup *config, struct sr_retai
 
 /* Backups dated after today must not displace older ones, since their dates may be wrong. So also
  * keep what the calendar rules keep without them, the oldest first, while there is room. */
-static void keep_displaced(const struct sr_config_backup *config, struct sr_retained *list,
+static void keep_despite_skew(const struct sr_config_backup *config, struct sr_retained *list,
                            size_t count, uint64_t now_ms)
 {
     struct sr_retained *past = sr_calloc(count + 1, sizeof(*past));
@@ -222,14 +222,14 @@ size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_reta
                            size_t count, uint64_t now_ms)
 {
     size_t removable = 0;
-    date(list, count);
+    correct_times(list, count);
     for (size_t i = 0; i < count; i++) {
         list[i].keep = false;
     }
     keep_last(list, count, config->retention.last);
     keep_calendar(config, list, count);
     keep_base(config, list, count, now_ms);
-    keep_displaced(config, list, count, now_ms);
+    keep_despite_skew(config, list, count, now_ms);
     keep_locked(config, list, count, now_ms);
     for (size_t i = 0; i < count; i++) {
         if (list[i].missing_ms != 0) {

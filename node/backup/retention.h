@@ -32,12 +32,12 @@
 struct sr_retained {
     uint64_t sequence;
     int64_t revision;
-    uint64_t begun_ms;
+    uint64_t started_ms;
     uint64_t locked_until_ms;
     bool tested;
     bool failed;         /* it failed its restore test */
     uint64_t missing_ms; /* since when it has been missing at the target; 0: it is there */
-    uint64_t time_ms;    /* result: begun_ms, limited by its neighbours */
+    uint64_t time_ms;    /* result: started_ms, limited by its neighbours */
     bool keep;           /* result: keep it */
 };
 

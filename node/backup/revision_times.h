@@ -14,24 +14,24 @@
 
 #include "storage/backup/archive.h"
 
-#define SR_MARKS_MAX 16384
+#define SR_TIME_SAMPLES_MAX 16384
 
-struct sr_marks;
+struct sr_time_samples;
 
-struct sr_marks *sr_marks_new(void);
-void sr_marks_free(struct sr_marks *marks); /* NULL is fine */
+struct sr_time_samples *sr_time_samples_new(void);
+void sr_time_samples_free(struct sr_time_samples *samples); /* NULL is fine */
 /* The store is at @revision at @time_ms. This is noted if both are beyond the last mark. If the
  * clock was set back, marks from its wrong future are forgotten. */
-void sr_marks_note(struct sr_marks *marks, int64_t revision, uint64_t time_ms);
+void sr_time_samples_add(struct sr_time_samples *samples, int64_t revision, uint64_t time_ms);
 /* The marks after @since, as an array to release with sr_free. NULL: there are none. */
-struct sr_time_marker *sr_marks_after(const struct sr_marks *marks, int64_t since,
+struct sr_time_marker *sr_time_samples_after(const struct sr_time_samples *samples, int64_t since,
                                        size_t *ret_count);
 /* When the first revision after @revision was there, as far as it is known; 0: not known. */
-uint64_t sr_marks_time_after(const struct sr_marks *marks, int64_t revision);
+uint64_t sr_time_samples_time_after(const struct sr_time_samples *samples, int64_t revision);
 /* Whether there is a mark at or before @revision. If not, later revisions may have been written
  * long before the first mark. */
-bool sr_marks_saw(const struct sr_marks *marks, int64_t revision);
+bool sr_time_samples_cover(const struct sr_time_samples *samples, int64_t revision);
 /* A time at which everything up to @revision had certainly been written; 0: not known. */
-uint64_t sr_marks_time_of(const struct sr_marks *marks, int64_t revision);
+uint64_t sr_time_samples_time_of(const struct sr_time_samples *samples, int64_t revision);
 
 #endif

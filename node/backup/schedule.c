@@ -12,7 +12,7 @@
 #define EARLIEST_MS (8 * DAY_MS)
 
 /* Clusters with similar ids must get different shifts. */
-static uint64_t scatter(uint64_t id)
+static uint64_t mix_bits(uint64_t id)
 {
     id ^= id >> 33;
     id *= UINT64_C(0xff51afd7ed558ccd);
@@ -24,17 +24,17 @@ static uint64_t scatter(uint64_t id)
 void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backup *config,
                       uint64_t cluster_id)
 {
-    *schedule = (struct sr_schedule){.every_ms = config->every_ms};
+    *schedule = (struct sr_schedule){.interval_ms = config->every_ms};
     for (unsigned i = 0; i < config->times_count; i++) {
         int seconds = sr_config_time_of_day(config->times[i]);
         sr_check(seconds >= 0);
         schedule->times_ms[i] = (uint32_t)seconds * 1000;
     }
     schedule->times_count = config->times_count;
-    sr_check(schedule->times_count > 0 || schedule->every_ms > 0);
-    uint64_t period_ms = schedule->times_count > 0 ? DAY_MS : schedule->every_ms;
-    uint64_t spread_ms = config->spread_ms < period_ms ? config->spread_ms : period_ms - 1;
-    schedule->shift_ms = scatter(cluster_id) % (spread_ms + 1);
+    sr_check(schedule->times_count > 0 || schedule->interval_ms > 0);
+    uint64_t period_ms = schedule->times_count > 0 ? DAY_MS : schedule->interval_ms;
+    uint64_t jitter_ms = config->spread_ms < period_ms ? config->spread_ms : period_ms - 1;
+    schedule->shift_ms = mix_bits(cluster_id) % (jitter_ms + 1);
 }
 
 /* The last configured time at or before @at_ms, without the shift. */
@@ -68,7 +68,7 @@ uint64_t sr_schedule_last(const struct sr_schedule *schedule, uint64_t now_ms)
     }
     uint64_t at_ms = now_ms - schedule->shift_ms;
     uint64_t time_ms =
-        schedule->times_count > 0 ? last_time(schedule, at_ms) : at_ms - at_ms % schedule->every_ms;
+        schedule->times_count > 0 ? last_time(schedule, at_ms) : at_ms - at_ms % schedule->interval_ms;
     return time_ms + schedule->shift_ms;
 }
 
@@ -77,21 +77,21 @@ uint64_t sr_schedule_next(const struct sr_schedule *schedule, uint64_t now_ms)
     uint64_t at_ms = (now_ms > EARLIEST_MS ? now_ms : EARLIEST_MS) - schedule->shift_ms;
     uint64_t time_ms = schedule->times_count > 0
                            ? next_time(schedule, at_ms)
-                           : at_ms - at_ms % schedule->every_ms + schedule->every_ms;
+                           : at_ms - at_ms % schedule->interval_ms + schedule->interval_ms;
     return time_ms + schedule->shift_ms;
 }
 
-bool sr_schedule_due(const struct sr_schedule *schedule, uint64_t begun_ms, uint64_t now_ms)
+bool sr_schedule_due(const struct sr_schedule *schedule, uint64_t started_ms, uint64_t now_ms)
 {
-    return begun_ms == 0 || begun_ms < sr_schedule_last(schedule, now_ms);
+    return started_ms == 0 || started_ms < sr_schedule_last(schedule, now_ms);
 }
 
-unsigned sr_schedule_missed(const struct sr_schedule *schedule, uint64_t begun_ms, uint64_t now_ms,
+unsigned sr_schedule_missed(const struct sr_schedule *schedule, uint64_t started_ms, uint64_t now_ms,
                             unsigned max)
 {
     unsigned count = 0;
     uint64_t time_ms = sr_schedule_last(schedule, now_ms);
-    while (count < max && begun_ms < time_ms) {
+    while (count < max && started_ms < time_ms) {
         count++;
         time_ms = sr_schedule_last(schedule, time_ms - 1);
     }

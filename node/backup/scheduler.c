@@ -19,11 +19,11 @@
 
 #define JOBS_MAX       (2 * SR_BACKUP_TARGETS_MAX)
 #define JOB_TICK_MS    500
-#define KEEPER_TICK_MS 500
+#define RENEWER_TICK_MS 500
 #define JOB_NICE       10
 /* If a target is behind for longer than this, compaction no longer waits, and the target gets a new
  * full backup. */
-#define KEEP_MS_MAX UINT64_C(86400000)
+#define COMPACTION_HOLD_MS_MAX UINT64_C(86400000)
 
 struct thread {
     struct sr_backup_scheduler *scheduler;
@@ -45,7 +45,7 @@ struct sr_backup_scheduler {
 /* ---- Threads ---- */
 
 /* Wait for the next round, or until something has changed. False: the scheduler stops. */
-static bool wait_a_round(struct sr_backup_scheduler *scheduler, uint64_t tick_ms)
+static bool wait_for_tick(struct sr_backup_scheduler *scheduler, uint64_t tick_ms)
 {
     uint64_t until_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
     pthread_mutex_lock(&scheduler->mutex);
@@ -56,7 +56,7 @@ static bool wait_a_round(struct sr_backup_scheduler *scheduler, uint64_t tick_ms
     return !atomic_load(&scheduler->context.stopping);
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
+static uint64_t min_u64(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
@@ -68,9 +68,9 @@ static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job 
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), JOB_NICE);
     uint64_t tick_ms = JOB_TICK_MS;
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
-        tick_ms = least(tick_ms, scheduler->context.config->changes_every_ms);
+        tick_ms = min_u64(tick_ms, scheduler->context.config->changes_every_ms);
     }
-    while (wait_a_round(scheduler, tick_ms)) {
+    while (wait_for_tick(scheduler, tick_ms)) {
         sr_backup_job_step(job);
     }
 }
@@ -82,7 +82,7 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
 {
     const struct sr_backup_context *context = &scheduler->context;
     uint64_t now_ms = context->env.wall_ms(context->env.arg);
-    int64_t least_revision = INT64_MAX;
+    int64_t min_revision = INT64_MAX;
     for (unsigned i = 0; i < context->config->targets_count; i++) {
         const char *name = context->config->targets[i].name;
         const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, name, false);
@@ -92,23 +92,23 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
             continue;
         }
         int64_t revision = chained ? chain->until_revision : newest->revision;
-        uint64_t ended_ms = chained ? chain->finished_ms : newest->finished_ms;
-        uint64_t came_ms = sr_marks_time_after(context->marks, revision);
-        uint64_t behind_since_ms = came_ms > ended_ms ? came_ms : ended_ms;
-        bool behind = sr_store_revision(context->store) > revision;
-        if (!behind || behind_since_ms + KEEP_MS_MAX > now_ms) {
-            least_revision = revision < least_revision ? revision : least_revision;
+        uint64_t finished_ms = chained ? chain->finished_ms : newest->finished_ms;
+        uint64_t written_ms = sr_time_samples_time_after(context->samples, revision);
+        uint64_t lag_since_ms = written_ms > finished_ms ? written_ms : finished_ms;
+        bool is_lagging = sr_store_revision(context->store) > revision;
+        if (!is_lagging || lag_since_ms + COMPACTION_HOLD_MS_MAX > now_ms) {
+            min_revision = revision < min_revision ? revision : min_revision;
         }
     }
-    return least_revision;
+    return min_revision;
 }
 
-static void keep(struct sr_backup_scheduler *scheduler)
+static void update_state(struct sr_backup_scheduler *scheduler)
 {
     const struct sr_backup_context *context = &scheduler->context;
     struct sr_err err = {0};
     Strongroom__BackupCatalog *catalog = NULL;
-    sr_marks_note(context->marks, sr_store_revision(context->store),
+    sr_time_samples_add(context->samples, sr_store_revision(context->store),
                   context->env.wall_ms(context->env.arg));
     if (sr_store_catalog_epoch(context->store) == 0 ||
         sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
@@ -121,15 +121,15 @@ static void keep(struct sr_backup_scheduler *scheduler)
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-static void run_keeper(struct sr_backup_scheduler *scheduler)
+static void run_renewer(struct sr_backup_scheduler *scheduler)
 {
     const struct sr_backup_context *context = &scheduler->context;
     uint64_t renew_ns = context->config->claim_timeout_ms * UINT64_C(1000000) / 5;
-    uint64_t tick_ms = least(KEEPER_TICK_MS, context->config->claim_timeout_ms / 10);
+    uint64_t tick_ms = min_u64(RENEWER_TICK_MS, context->config->claim_timeout_ms / 10);
     uint64_t renewed_ns = 0;
-    while (wait_a_round(scheduler, tick_ms)) {
+    while (wait_for_tick(scheduler, tick_ms)) {
         uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
-        keep(scheduler);
+        update_state(scheduler);
         if (now_ns - renewed_ns < renew_ns) {
             continue;
         }
@@ -144,7 +144,7 @@ static void *run_jobs(void *arg)
 {
     struct thread *thread = arg;
     if (thread->job == NULL) {
-        run_keeper(thread->scheduler);
+        run_renewer(thread->scheduler);
     } else {
         run_job(thread->scheduler, thread->job);
     }
@@ -154,7 +154,7 @@ static void *run_jobs(void *arg)
 static void *run_mover(void *arg)
 {
     const struct thread *thread = arg;
-    while (wait_a_round(thread->scheduler, JOB_TICK_MS)) {
+    while (wait_for_tick(thread->scheduler, JOB_TICK_MS)) {
         sr_audit_mover_step(&thread->scheduler->mover);
     }
     return NULL;
@@ -189,8 +189,8 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     pthread_mutex_unlock(&scheduler->mutex);
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         sr_target_cancel(scheduler->jobs[i].target);
-        if (scheduler->jobs[i].keys.apart != NULL) {
-            sr_target_cancel(scheduler->jobs[i].keys.apart);
+        if (scheduler->jobs[i].keys.separate_target != NULL) {
+            sr_target_cancel(scheduler->jobs[i].keys.separate_target);
         }
     }
     sr_audit_mover_cancel(&scheduler->mover);
@@ -237,7 +237,7 @@ static int read_keys(struct sr_backup_context *context, struct sr_err *err)
             return status;
         }
     }
-    return sr_recovery_keys_id(context->recovery, context->recovery_count, context->keys, err);
+    return sr_recovery_keys_id(context->recovery, context->recovery_count, context->recovery_keys_id, err);
 }
 
 int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
@@ -258,7 +258,7 @@ int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
     context->member_id = options->member_id;
     context->store = options->store;
     context->env = options->env;
-    context->marks = sr_marks_new();
+    context->samples = sr_time_samples_new();
     sr_schedule_init(&context->schedule, options->config, options->cluster_id);
     int status = read_keys(context, err);
     if (status == SR_OK) {
@@ -282,7 +282,7 @@ void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler)
         sr_backup_job_close(&scheduler->jobs[i]);
     }
     sr_audit_mover_close(&scheduler->mover);
-    sr_marks_free(scheduler->context.marks);
+    sr_time_samples_free(scheduler->context.samples);
     pthread_cond_destroy(&scheduler->changed);
     pthread_mutex_destroy(&scheduler->mutex);
     sr_free(scheduler);
@@ -294,7 +294,7 @@ unsigned sr_backup_scheduler_run_now(struct sr_backup_scheduler *scheduler)
 {
     pthread_mutex_lock(&scheduler->mutex);
     for (unsigned i = 0; i < scheduler->job_count; i += 2) {
-        atomic_store(&scheduler->jobs[i].wanted, true);
+        atomic_store(&scheduler->jobs[i].requested, true);
     }
     pthread_cond_broadcast(&scheduler->changed);
     pthread_mutex_unlock(&scheduler->mutex);
@@ -325,7 +325,7 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
 bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
                                    const struct sr_backup_scheduler *b)
 {
-    return memcmp(a->context.keys, b->context.keys, sizeof(a->context.keys)) == 0;
+    return memcmp(a->context.recovery_keys_id, b->context.recovery_keys_id, sizeof(a->context.recovery_keys_id)) == 0;
 }
 
 /* ---- A reload ---- */
@@ -338,11 +338,11 @@ void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
     }
     sr_audit_mover_close(&scheduler->mover);
     if (successor != NULL) {
-        sr_marks_free(successor->context.marks);
-        successor->context.marks = scheduler->context.marks;
+        sr_time_samples_free(successor->context.samples);
+        successor->context.samples = scheduler->context.samples;
     } else {
-        sr_marks_free(scheduler->context.marks);
+        sr_time_samples_free(scheduler->context.samples);
         sr_store_keep_after(scheduler->context.store, INT64_MAX);
     }
-    scheduler->context.marks = NULL;
+    scheduler->context.samples = NULL;
 }

@@ -11,10 +11,10 @@
 #include "proto/level.h"
 #include "storage/keys/seal.h"
 
-bool job_acts_at(const struct sr_backup_job *job, unsigned level)
+bool job_has_feature_level(const struct sr_backup_job *job, unsigned level)
 {
     const struct sr_backup_env *env = &job->context->env;
-    return env->level(env->arg) >= level;
+    return env->feature_level(env->arg) >= level;
 }
 
 static int propose_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
@@ -36,7 +36,7 @@ static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__
                      uint64_t foreign_id, struct sr_err *err)
 {
     uint64_t prefix_id = 0;
-    if (!job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
+    if (!job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
         return sr_err_set(err, SR_REJECTED,
                           "what another key has signed lies at %016" PRIx64 ", and not all members "
                           "know how to ship beside it: upgrade them",
@@ -64,9 +64,9 @@ int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupC
         return SR_OK;
     }
     int status = sr_prefix_scan(job->target, prefix_id, job->kind, catalog, &found, err);
-    if (status == SR_OK && found.others) {
+    if (status == SR_OK && found.has_foreign) {
         status = choose_new_prefix(job, claim, prefix_id, err);
-    } else if (status == SR_OK && job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
+    } else if (status == SR_OK && job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
         status = propose_prefix(job, claim, prefix_id, found.highest, err);
     }
     return status;

@@ -15,16 +15,16 @@
 #include "node/backup/context.h"
 #include "storage/backup/subject_keys.h"
 
-struct sr_key_keeper {
+struct sr_key_uploader {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
     struct sr_target *target;          /* of the backups */
-    struct sr_target *apart;           /* its subject_keys_url; NULL: it has none */
-    struct sr_subject_keys_name there; /* was read back last; its text is empty before */
-    uint64_t serves_index;             /* it has the keys of all backups up to this index */
+    struct sr_target *separate_target;           /* its subject_keys_url; NULL: it has none */
+    struct sr_subject_keys_name stored; /* was read back last; its text is empty before */
+    uint64_t covered_index;             /* it has the keys of all backups up to this index */
     bool is_locked;                    /* by the bucket */
     bool probed;
-    bool has_looked;     /* for backups that this cluster does not remember */
+    bool history_checked;     /* for backups that this cluster does not remember */
     uint32_t seen_epoch; /* of the last good round */
     uint64_t
         due_ns; /* when this member takes on what the cluster waits for; 0: it waits for nothing */
@@ -33,10 +33,10 @@ struct sr_key_keeper {
 /* See that the target has the keys of all that is applied now. If there are subjects, keeper->there
  * names them then. @thorough: read them back in any case, and give newer subjects their rows. Old
  * objects that cannot be removed are no failure. SR_AGAIN, or what the target says. */
-int sr_key_keeper_ensure(struct sr_key_keeper *keeper, bool thorough, struct sr_err *err);
+int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, struct sr_err *err);
 /* Whether a backup at the log's @index may need newer keys than the last call has seen to. */
-bool sr_key_keeper_is_behind(const struct sr_key_keeper *keeper, uint64_t index);
+bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t index);
 /* Do the same if an erasure waits for this target: the leader at once, others if it does not. */
-void sr_key_keeper_step(struct sr_key_keeper *keeper);
+void sr_key_uploader_step(struct sr_key_uploader *uploader);
 
 #endif

@@ -8,10 +8,10 @@
 #include "node/backup/subject_keys.h"
 
 struct round {
-    struct sr_key_keeper *keeper;
+    struct sr_key_uploader *uploader;
     struct sr_target *key_target;
     bool thorough;
-    bool is_overtaken;
+    bool is_superseded;
     bool is_last;
     bool is_held; /* the target has another history of this cluster: nothing is removed */
     Strongroom__ErasureState *erasure_state;
@@ -19,15 +19,15 @@ struct round {
     struct sr_backup_secret *secret;
     Strongroom__BackupCatalog *catalog;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    struct sr_subject_keys_name wanted;
+    struct sr_subject_keys_name desired;
     struct sr_subject_keys_list list;
 };
 
 /* Whether @name is of this cluster, and for the recovery keys of this member. */
 static inline bool round_owns(const struct round *round, const struct sr_subject_keys_name *name)
 {
-    return name->cluster_id == round->wanted.cluster_id &&
-           name->key_tag >> 32 == round->wanted.key_tag >> 32;
+    return name->cluster_id == round->desired.cluster_id &&
+           name->key_tag >> 32 == round->desired.key_tag >> 32;
 }
 
 /* Fill round->list, and set round->is_held. SR_AGAIN, or what the target says. */

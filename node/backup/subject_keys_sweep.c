@@ -32,19 +32,19 @@ static int track_max_revision(void *arg, const struct sr_target_object *object, 
 
 static bool has_reached(const struct round *round, uint64_t index, int64_t revision)
 {
-    const struct sr_store *store = round->keeper->context->store;
+    const struct sr_store *store = round->uploader->context->store;
     return sr_store_applied_index(store) >= index && sr_store_revision(store) >= revision;
 }
 
 /* This member may only be behind. It has caught up when apply has answered any command of it. */
 static int catch_up(const struct round *round, struct sr_err *err)
 {
-    const struct sr_backup_env *env = &round->keeper->context->env;
+    const struct sr_backup_env *env = &round->uploader->context->env;
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__BackupRenew nobodys = STRONGROOM__BACKUP_RENEW__INIT;
-    nobodys.number = UINT64_MAX;
+    Strongroom__BackupRenew no_op = STRONGROOM__BACKUP_RENEW__INIT;
+    no_op.number = UINT64_MAX;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW;
-    change.renew = &nobodys;
+    change.renew = &no_op;
     return env->change(env->arg, &change) == SR_API_BACKUP_CLAIM_LOST
                ? SR_OK
                : sr_err_set(err, SR_AGAIN, "this member is behind");
@@ -54,16 +54,16 @@ static int catch_up(const struct round *round, struct sr_err *err)
 static int check_history(struct round *round, uint64_t index, struct sr_err *err)
 {
     static const char text[] = "The cluster was set back: see docs/operations/erasure.md.\n";
-    struct sr_key_keeper *keeper = round->keeper;
-    struct sr_subject_keys_name hold = {.lineage = round->wanted.lineage};
+    struct sr_key_uploader *uploader = round->uploader;
+    struct sr_subject_keys_name hold = {.lineage = round->desired.lineage};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     int64_t revision = 0;
     (void)snprintf(
         prefix, sizeof(prefix), "%016" PRIx64 "/",
-        sr_backup_prefix_id(round->catalog, keeper->config->name, round->wanted.cluster_id));
-    int status = keeper->has_looked
+        sr_backup_prefix_id(round->catalog, uploader->config->name, round->desired.cluster_id));
+    int status = uploader->history_checked
                      ? SR_OK
-                     : sr_target_list(keeper->target, prefix, track_max_revision, &revision, err);
+                     : sr_target_list(uploader->target, prefix, track_max_revision, &revision, err);
     if (status == SR_OK && !has_reached(round, index, revision)) {
         status = catch_up(round, err);
     }
@@ -73,7 +73,7 @@ static int check_history(struct round *round, uint64_t index, struct sr_err *err
         status = sr_target_put_bytes(round->key_target, hold.text, text, strlen(text),
                                      &(struct sr_target_put_options){.replace = true}, err);
     }
-    keeper->has_looked |= status == SR_OK;
+    uploader->history_checked |= status == SR_OK;
     return status;
 }
 
@@ -84,7 +84,7 @@ static int check_list(struct round *round, struct sr_err *err)
     for (size_t i = 0; i < round->list.count; i++) {
         const struct sr_subject_keys_name *name = &round->list.names[i];
         round->is_held |= name->cluster_id == 0;
-        if (name->cluster_id == round->wanted.cluster_id && name->index > index) {
+        if (name->cluster_id == round->desired.cluster_id && name->index > index) {
             index = name->index;
         }
     }
@@ -93,7 +93,7 @@ static int check_list(struct round *round, struct sr_err *err)
 
 int round_list(struct round *round, struct sr_err *err)
 {
-    int status = sr_subject_keys_list(round->key_target, round->wanted.lineage, &round->list, err);
+    int status = sr_subject_keys_list(round->key_target, round->desired.lineage, &round->list, err);
     return status == SR_OK ? check_list(round, err) : status;
 }
 
@@ -101,10 +101,10 @@ int round_list(struct round *round, struct sr_err *err)
 
 static bool is_older(const struct round *round, const struct sr_subject_keys_name *name)
 {
-    const struct sr_subject_keys_name *there = &round->keeper->there;
-    return !round->is_held && name->cluster_id == there->cluster_id &&
-           (name->point.epoch < there->point.epoch ||
-            (round_owns(round, name) && strcmp(name->text, there->text) < 0));
+    const struct sr_subject_keys_name *stored = &round->uploader->stored;
+    return !round->is_held && name->cluster_id == stored->cluster_id &&
+           (name->point.epoch < stored->point.epoch ||
+            (round_owns(round, name) && strcmp(name->text, stored->text) < 0));
 }
 
 bool round_has_older(const struct round *round)
@@ -119,20 +119,20 @@ bool round_has_older(const struct round *round)
 
 static void remove_older(struct round *round, struct sr_target *target, struct sr_err *problem)
 {
-    bool goes_on = true;
+    bool proceed = true;
     for (size_t i = 0; i < round->list.count; i++) {
         const struct sr_subject_keys_name *name = &round->list.names[i];
         struct sr_err err = {0};
         round->is_held |= name->cluster_id == 0; /* it sorts first */
-        if (name->cluster_id != round->wanted.cluster_id ||
-            (is_older(round, name) && name->point.rows > round->keeper->there.point.rows)) {
+        if (name->cluster_id != round->desired.cluster_id ||
+            (is_older(round, name) && name->point.rows > round->uploader->stored.point.rows)) {
             (void)sr_err_set(problem, SR_EXISTS,
                              "the related cluster %016" PRIx64 " has keys there, too: %s/%s",
                              name->cluster_id, sr_target_title(target), name->text);
-        } else if (goes_on && is_older(round, name)) {
+        } else if (proceed && is_older(round, name)) {
             int status = sr_target_remove(target, name->text, &err);
-            goes_on = status == SR_OK || status == SR_NOT_FOUND;
-            if (!goes_on) {
+            proceed = status == SR_OK || status == SR_NOT_FOUND;
+            if (!proceed) {
                 (void)sr_err_set(problem, status, "old keys stay: %s", err.text);
             }
         }
@@ -142,7 +142,7 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
 /* Fill round->list with every stored version at @target. */
 static int list_versions(struct round *round, struct sr_target *target, struct sr_err *err)
 {
-    int status = sr_subject_keys_list_versions(target, round->wanted.lineage, &round->list, err);
+    int status = sr_subject_keys_list_versions(target, round->desired.lineage, &round->list, err);
     if (status == SR_OK && target == round->key_target && round->list.count == 0) {
         status = sr_err_set(err, SR_FORMAT, "%s omits the current keys from its list of versions",
                             sr_target_title(target));
@@ -158,7 +158,7 @@ static void purge(struct round *round, struct sr_target *target, struct sr_err *
 {
     char prefix[32];
     (void)snprintf(prefix, sizeof(prefix), SR_TARGET_KEYS_PREFIX "%016" PRIx64 "/",
-                   round->wanted.lineage);
+                   round->desired.lineage);
     struct sr_err err = {0};
     int status = sr_target_clean(target, prefix, 0, NULL, &err);
     for (int pass = 0; status == SR_OK; pass++) {
@@ -181,19 +181,19 @@ static void purge(struct round *round, struct sr_target *target, struct sr_err *
 
 void round_sweep(struct round *round, struct sr_err *problem)
 {
-    struct sr_key_keeper *keeper = round->keeper;
-    bool settles =
-        round->holders.on_members > sr_erasure_target(round->erasure_state, keeper->config->name)->confirmed;
+    struct sr_key_uploader *uploader = round->uploader;
+    bool must_purge =
+        round->holders.on_members > sr_erasure_target(round->erasure_state, uploader->config->name)->confirmed;
     remove_older(round, round->key_target, problem); /* even if versions cannot be listed */
-    if (settles) {
+    if (must_purge) {
         purge(round, round->key_target, problem);
     }
     /* The keys may have been stored beside the backups before. */
-    if (keeper->apart != NULL && settles) {
-        purge(round, keeper->target, problem);
-    } else if (keeper->apart != NULL && sr_subject_keys_list(keeper->target, round->wanted.lineage,
+    if (uploader->separate_target != NULL && must_purge) {
+        purge(round, uploader->target, problem);
+    } else if (uploader->separate_target != NULL && sr_subject_keys_list(uploader->target, round->desired.lineage,
                                                              &round->list, problem) == SR_OK) {
-        remove_older(round, keeper->target, problem);
+        remove_older(round, uploader->target, problem);
     }
     if (round->is_held) {
         (void)sr_err_set(problem, SR_EXISTS,

@@ -13,8 +13,8 @@
 /* A tenth of the time to keep, but at most @max_ms. */
 static uint64_t interval_of(const struct sr_compactor *compactor, uint64_t max_ms)
 {
-    uint64_t tenth = compactor->keep_ms / 10;
-    return compactor->keep_ms > 0 && tenth < max_ms ? tenth : max_ms;
+    uint64_t tenth = compactor->retention_ms / 10;
+    return compactor->retention_ms > 0 && tenth < max_ms ? tenth : max_ms;
 }
 
 bool sr_compactor_sample_is_due(struct sr_compactor *compactor, uint64_t now_ms)
@@ -29,19 +29,19 @@ bool sr_compactor_sample_is_due(struct sr_compactor *compactor, uint64_t now_ms)
     return true;
 }
 
-int64_t sr_compactor_tick(struct sr_compactor *compactor, uint64_t now_ms, bool leads,
+int64_t sr_compactor_tick(struct sr_compactor *compactor, uint64_t now_ms, bool is_leader,
                           struct sr_compactor_input input)
 {
     int64_t target = 0;
     uint64_t pause_ms = BY_REVISIONS_MS;
-    if (compactor->keep_ms > 0) {
+    if (compactor->retention_ms > 0) {
         target = input.expired;
         pause_ms = interval_of(compactor, BY_TIME_MS_MAX);
-    } else if (compactor->keep_revisions > 0) {
-        target = input.revision - (int64_t)compactor->keep_revisions;
+    } else if (compactor->retention_revisions > 0) {
+        target = input.revision - (int64_t)compactor->retention_revisions;
     }
     /* The first one has no pause, or frequent restarts would prevent all of them. */
-    if (!leads || target <= 0 || target <= input.compacted ||
+    if (!is_leader || target <= 0 || target <= input.compacted ||
         (compactor->compacted_at_ms != 0 && now_ms - compactor->compacted_at_ms < pause_ms)) {
         return 0;
     }

@@ -2,7 +2,7 @@
  *
  * Each round reads the cluster record, compares it with what is wanted, and proposes the changes
  * that are due. Little is remembered between rounds: waiting times, the replica check that is under
- * way (replica_check.h), and how long members have been healthy.
+ * way (consistency_check.h), and how long members have been healthy.
  */
 #include "node/cluster/controller.h"
 
@@ -33,7 +33,7 @@ struct sr_controller {
     bool quarantined;        /* and said so */
     bool was_disk_full;       /* at the last round */
     uint64_t alarm_after_ms; /* no NOSPACE raised or cleared before */
-    struct sr_replica_check replica_check;
+    struct sr_consistency_check consistency_check;
     _Atomic uint64_t transfers;
 };
 
@@ -42,12 +42,12 @@ static const struct sr_controller_env *env_of(const struct sr_controller *contro
     return &controller->options.env;
 }
 
-static const Strongroom__MemberInfo *find_member(const Strongroom__Membership *record,
+static const Strongroom__MemberInfo *find_member(const Strongroom__Membership *membership,
                                                    uint64_t id)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->id == id) {
-            return record->members[i];
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id == id) {
+            return membership->members[i];
         }
     }
     return NULL;
@@ -55,27 +55,27 @@ static const Strongroom__MemberInfo *find_member(const Strongroom__Membership *r
 
 /* ---- Feature level ---- */
 
-static unsigned level_of(const struct sr_controller *controller, uint64_t member)
+static unsigned feature_level_of(const struct sr_controller *controller, uint64_t member)
 {
     return member == controller->options.self
                ? controller->options.feature_level
-               : env_of(controller)->level_of(env_of(controller)->arg, member);
+               : env_of(controller)->feature_level_of(env_of(controller)->arg, member);
 }
 
 /* Before there is a record, the hellos of the members say their levels. Afterwards the record does.
  * A place that nobody has taken yet does not count: its node will not be too old. */
-static unsigned lowest_level(const struct sr_controller *controller,
-                             const Strongroom__Membership *record)
+static unsigned lowest_feature_level(const struct sr_controller *controller,
+                             const Strongroom__Membership *membership)
 {
     const Strongroom__Membership *from =
-        record->epoch > 0 ? record : controller->options.initial_members;
+        membership->epoch > 0 ? membership : controller->options.initial_members;
     unsigned lowest = controller->options.feature_level;
     for (size_t i = 0; i < from->n_members; i++) {
         const Strongroom__MemberInfo *member = from->members[i];
-        unsigned level =
-            record->epoch > 0 ? member->feature_level : level_of(controller, member->id);
-        if ((record->epoch == 0 || level > 0) && level < lowest) {
-            lowest = level;
+        unsigned feature_level =
+            membership->epoch > 0 ? member->feature_level : feature_level_of(controller, member->id);
+        if ((membership->epoch == 0 || feature_level > 0) && feature_level < lowest) {
+            lowest = feature_level;
         }
     }
     return lowest;
@@ -94,20 +94,20 @@ static uint64_t incarnation_of(const struct sr_controller *controller, uint64_t 
                : env_of(controller)->incarnation_of(env_of(controller)->arg, member);
 }
 
-static void propose_change(struct sr_controller *controller, uint64_t now_ms, const char *what,
+static void propose_change(struct sr_controller *controller, uint64_t now_ms, const char *action,
                            const Strongroom__ClusterChange *change)
 {
     enum sr_api_error error = env_of(controller)->change(env_of(controller)->arg, change);
     controller->change_after_ms = now_ms + RETRY_MS;
     if (error == SR_API_NONE) {
-        sr_log(SR_LOG_INFO, "steward", what, "");
-    } else if (error != SR_API_CLUSTER_CHANGED && error != SR_API_STOPPED) {
-        sr_log(SR_LOG_WARN, "steward", "proposal failed", "what=\"%s\" reason=\"%s\"", what,
+        sr_log(SR_LOG_INFO, "steward", action, "");
+    } else if (error != SR_API_MEMBERSHIP_CHANGED && error != SR_API_STOPPED) {
+        sr_log(SR_LOG_WARN, "steward", "proposal failed", "what=\"%s\" reason=\"%s\"", action,
                sr_api_error_text(error));
     }
 }
 
-static void found_record(struct sr_controller *controller, uint64_t now_ms)
+static void init_membership(struct sr_controller *controller, uint64_t now_ms)
 {
     const Strongroom__Membership *initial_members = controller->options.initial_members;
     Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
@@ -117,7 +117,7 @@ static void found_record(struct sr_controller *controller, uint64_t now_ms)
     for (size_t i = 0; i < initial_members->n_members; i++) {
         members[i] = *initial_members->members[i];
         members[i].voter = true;
-        members[i].feature_level = level_of(controller, members[i].id);
+        members[i].feature_level = feature_level_of(controller, members[i].id);
         members[i].incarnation = incarnation_of(controller, members[i].id);
         pointers[i] = &members[i];
     }
@@ -128,59 +128,59 @@ static void found_record(struct sr_controller *controller, uint64_t now_ms)
     propose_change(controller, now_ms, "cluster record founded", &change);
 }
 
-static bool is_published(const Strongroom__MemberInfo *own, const Strongroom__MemberInfo *as)
+static bool is_published(const Strongroom__MemberInfo *own, const Strongroom__MemberInfo *stored)
 {
-    bool same = strcmp(own->name, as->name) == 0 && strcmp(own->zone, as->zone) == 0 &&
-                own->feature_level == as->feature_level && as->token_hash.len == 0 &&
-                (own->incarnation == 0 || as->incarnation != 0) &&
-                own->n_client_urls == as->n_client_urls;
+    bool same = strcmp(own->name, stored->name) == 0 && strcmp(own->zone, stored->zone) == 0 &&
+                own->feature_level == stored->feature_level && stored->token_hash.len == 0 &&
+                (own->incarnation == 0 || stored->incarnation != 0) &&
+                own->n_client_urls == stored->n_client_urls;
     for (size_t i = 0; same && i < own->n_client_urls; i++) {
-        same = strcmp(own->client_urls[i], as->client_urls[i]) == 0;
+        same = strcmp(own->client_urls[i], stored->client_urls[i]) == 0;
     }
     return same;
 }
 
 static void publish_member(struct sr_controller *controller, uint64_t now_ms,
-                           const Strongroom__Membership *record)
+                           const Strongroom__Membership *membership)
 {
     const Strongroom__MemberInfo *configured =
         find_member(controller->options.initial_members, controller->options.self);
-    const Strongroom__MemberInfo *as = find_member(record, controller->options.self);
+    const Strongroom__MemberInfo *stored = find_member(membership, controller->options.self);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    if (configured == NULL || as == NULL) {
+    if (configured == NULL || stored == NULL) {
         return; /* not a member, or not yet as far as we know */
     }
     Strongroom__MemberInfo own = *configured;
     own.feature_level = controller->options.feature_level;
     own.token_hash = (ProtobufCBinaryData){0};
     own.incarnation = incarnation_of(controller, own.id);
-    if (!is_published(&own, as)) {
+    if (!is_published(&own, stored)) {
         change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH;
         change.publish = &own;
         propose_change(controller, now_ms, "own record published", &change);
     }
 }
 
-static void keep_record(struct sr_controller *controller, uint64_t now_ms, bool leads,
-                        const Strongroom__Membership *record)
+static void reconcile_membership(struct sr_controller *controller, uint64_t now_ms, bool is_leader,
+                        const Strongroom__Membership *membership)
 {
     if (now_ms < controller->change_after_ms ||
         atomic_load(&controller->feature_level) < SR_FEATURE_LEVEL_CLUSTER) {
         return;
     }
-    if (record->epoch > 0) {
-        publish_member(controller, now_ms, record);
-    } else if (leads) {
-        found_record(controller, now_ms);
+    if (membership->epoch > 0) {
+        publish_member(controller, now_ms, membership);
+    } else if (is_leader) {
+        init_membership(controller, now_ms);
     }
 }
 
 /* ---- Space ---- */
 
-static bool has_alarm(const Strongroom__Membership *record, uint64_t member, uint32_t type)
+static bool has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type)
 {
-    for (size_t i = 0; i < record->n_alarms; i++) {
-        if (record->alarms[i]->member_id == member && record->alarms[i]->alarm == type) {
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        if (membership->alarms[i]->member_id == member && membership->alarms[i]->alarm == type) {
             return true;
         }
     }
@@ -190,16 +190,16 @@ static bool has_alarm(const Strongroom__Membership *record, uint64_t member, uin
 /* The alarm NOSPACE of this node follows its disk. A change must last for two rounds before it goes
  * to the record. */
 static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
-                             const Strongroom__Membership *record)
+                             const Strongroom__Membership *membership)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
     bool is_full = env_of(controller)->is_disk_full(env_of(controller)->arg);
-    bool settled = is_full == controller->was_disk_full;
+    bool is_stable = is_full == controller->was_disk_full;
     controller->was_disk_full = is_full;
-    if (!settled || now_ms < controller->alarm_after_ms ||
-        find_member(record, controller->options.self) == NULL ||
-        is_full == has_alarm(record, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
+    if (!is_stable || now_ms < controller->alarm_after_ms ||
+        find_member(membership, controller->options.self) == NULL ||
+        is_full == has_alarm(membership, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
         return;
     }
     alarm.member_id = controller->options.self;
@@ -225,15 +225,15 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
 /* ---- Leadership ---- */
 
 /* A member with a doubtful state or a full disk should not lead. */
-static bool has_any_alarm(const Strongroom__Membership *record, uint64_t member)
+static bool has_any_alarm(const Strongroom__Membership *membership, uint64_t member)
 {
-    return has_alarm(record, member, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ||
-           has_alarm(record, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    return has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ||
+           has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
 }
 
 /* The members of the record as the leader sees them. None, if nothing recent is known. */
-static size_t look_around(const struct sr_controller *controller,
-                          const Strongroom__Membership *record,
+static size_t collect_members(const struct sr_controller *controller,
+                          const Strongroom__Membership *membership,
                           struct sr_zone_member out[SR_MEMBERS_MAX])
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -244,7 +244,7 @@ static size_t look_around(const struct sr_controller *controller,
         return 0;
     }
     for (size_t i = 0; i < progress_count; i++) {
-        const Strongroom__MemberInfo *member = find_member(record, progress[i].id);
+        const Strongroom__MemberInfo *member = find_member(membership, progress[i].id);
         if (member != NULL) {
             out[count++] =
                 (struct sr_zone_member){.id = member->id,
@@ -252,36 +252,36 @@ static size_t look_around(const struct sr_controller *controller,
                                         .zone = member->zone,
                                         .voter = progress[i].role == SR_ROLE_VOTER,
                                         .healthy = progress[i].up && progress[i].caught_up &&
-                                                   !has_any_alarm(record, member->id)};
+                                                   !has_any_alarm(membership, member->id)};
         }
     }
     return count;
 }
 
-static void hand_over(struct sr_controller *controller, uint64_t to, const char *why)
+static void transfer_leadership(struct sr_controller *controller, uint64_t to, const char *reason)
 {
     sr_log(SR_LOG_INFO, "steward", "handing leadership over", "to=%016" PRIx64 " reason=\"%s\"", to,
-           why);
+           reason);
     env_of(controller)->move_leader(env_of(controller)->arg, to);
 }
 
-static void prefer(struct sr_controller *controller, uint64_t now_ms, bool leads,
-                   const Strongroom__Membership *record)
+static void apply_zone_preference(struct sr_controller *controller, uint64_t now_ms, bool is_leader,
+                   const Strongroom__Membership *membership)
 {
     struct sr_zone_member members[SR_MEMBERS_MAX];
-    size_t count = look_around(controller, record, members);
+    size_t count = collect_members(controller, membership, members);
     uint64_t to = sr_preference_tick(&controller->preference, now_ms, controller->options.self,
-                                     leads, members, count);
-    if (controller->quarantined && leads) {
+                                     is_leader, members, count);
+    if (controller->quarantined && is_leader) {
         for (size_t i = 0; i < count; i++) {
             if (members[i].voter && members[i].healthy) {
-                hand_over(controller, members[i].id, "this node's state is in doubt");
+                transfer_leadership(controller, members[i].id, "this node's state is in doubt");
                 return;
             }
         }
     } else if (to != 0) {
         atomic_fetch_add(&controller->transfers, 1);
-        hand_over(controller, to, "its zone is preferred");
+        transfer_leadership(controller, to, "its zone is preferred");
     }
 }
 
@@ -304,31 +304,31 @@ static void update_quarantine(struct sr_controller *controller)
 bool sr_controller_tick(struct sr_controller *controller)
 {
     const struct sr_controller_env *env = env_of(controller);
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
     uint64_t now_ms = env->now_ms(env->arg);
-    bool leads = env->leads(env->arg);
-    if (sr_store_membership(controller->options.store, &record, &err) != SR_OK) {
+    bool is_leader = env->is_leader(env->arg);
+    if (sr_store_membership(controller->options.store, &membership, &err) != SR_OK) {
         sr_log(SR_LOG_ERROR, "steward", "no cluster record", "reason=\"%s\"", err.text);
         return false;
     }
-    atomic_store(&controller->feature_level, lowest_level(controller, record));
+    atomic_store(&controller->feature_level, lowest_feature_level(controller, membership));
     env->set_feature_level(env->arg, atomic_load(&controller->feature_level));
     update_quarantine(controller);
-    keep_record(controller, now_ms, leads, record);
-    sr_backup_secret_tick(&controller->backup_secret, &controller->options, leads,
-                    atomic_load(&controller->feature_level), record);
-    update_space_alarm(controller, now_ms, record);
-    if (record->epoch > 0 && atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {
-        sr_replica_check_tick(&controller->replica_check, &controller->options, now_ms, leads,
-                              record);
+    reconcile_membership(controller, now_ms, is_leader, membership);
+    sr_backup_secret_tick(&controller->backup_secret, &controller->options, is_leader,
+                    atomic_load(&controller->feature_level), membership);
+    update_space_alarm(controller, now_ms, membership);
+    if (membership->epoch > 0 && atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {
+        sr_consistency_check_tick(&controller->consistency_check, &controller->options, now_ms, is_leader,
+                              membership);
     }
-    sr_history_tick(&controller->compactor, &controller->options, now_ms, leads,
+    sr_history_tick(&controller->compactor, &controller->options, now_ms, is_leader,
                     atomic_load(&controller->feature_level));
-    prefer(controller, now_ms, leads, record);
-    bool has_record = record->epoch > 0;
-    strongroom__membership__free_unpacked(record, NULL);
-    return has_record;
+    apply_zone_preference(controller, now_ms, is_leader, membership);
+    bool has_membership = membership->epoch > 0;
+    strongroom__membership__free_unpacked(membership, NULL);
+    return has_membership;
 }
 
 struct sr_controller *sr_controller_new(const struct sr_controller_options *options)
@@ -343,8 +343,8 @@ void sr_controller_configure(struct sr_controller *controller,
                              const struct sr_controller_options *options)
 {
     controller->options = *options;
-    controller->compactor.keep_ms = options->keep_history_ms;
-    controller->compactor.keep_revisions = options->keep_history_revisions;
+    controller->compactor.retention_ms = options->history_retention_ms;
+    controller->compactor.retention_revisions = options->history_retention_revisions;
     controller->preference.zones = options->preferred_zones;
     controller->preference.zone_count = options->preferred_zone_count;
 }
@@ -361,8 +361,8 @@ unsigned sr_controller_feature_level(const struct sr_controller *controller)
 
 void sr_controller_counts(const struct sr_controller *controller, struct sr_controller_counts *ret)
 {
-    *ret = (struct sr_controller_counts){.checks = atomic_load(&controller->replica_check.checks),
-                                         .odd = atomic_load(&controller->replica_check.odd),
-                                         .unclear = atomic_load(&controller->replica_check.unclear),
+    *ret = (struct sr_controller_counts){.checks = atomic_load(&controller->consistency_check.checks),
+                                         .diverged = atomic_load(&controller->consistency_check.diverged),
+                                         .inconclusive = atomic_load(&controller->consistency_check.inconclusive),
                                          .transfers = atomic_load(&controller->transfers)};
 }

@@ -29,12 +29,12 @@
 
 struct sr_controller_env {
     uint64_t (*now_ms)(void *arg); /* monotonic, above 0 */
-    bool (*leads)(void *arg);
+    bool (*is_leader)(void *arg);
     /* The feature level that the last hello of @member named; 0: there was none yet. */
-    unsigned (*level_of)(void *arg, uint64_t member);
+    unsigned (*feature_level_of)(void *arg, uint64_t member);
     /* The incarnation of @member's data directory; 0: not known yet. */
     uint64_t (*incarnation_of)(void *arg, uint64_t member);
-    /* See struct sr_service_context. */
+    /* See struct sr_api_env. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
     /* Propose and wait for the outcome. */
@@ -43,11 +43,11 @@ struct sr_controller_env {
     enum sr_api_error (*compact)(void *arg, int64_t revision);
     enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
     /* The cluster's feature level. Called at each round. */
-    void (*set_feature_level)(void *arg, unsigned level);
+    void (*set_feature_level)(void *arg, unsigned feature_level);
     /* Report a replica check to the leader, which may be this node. */
     void (*report)(void *arg, const struct sr_store_check *check);
     /* The newest report of each member. */
-    size_t (*reports)(void *arg, struct sr_replica_report out[SR_MEMBERS_MAX]);
+    size_t (*reports)(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX]);
     void (*move_leader)(void *arg, uint64_t member);
     /* Whether this node's disk has no room for writes. */
     bool (*is_disk_full)(void *arg);
@@ -64,8 +64,8 @@ struct sr_controller_options {
     uint64_t incarnation;   /* of its data directory */
     bool backup;           /* backups are configured: this node may create the backup catalogue */
     unsigned check_interval_ms;
-    uint64_t keep_history_ms; /* these two as in struct sr_compactor */
-    uint64_t keep_history_revisions;
+    uint64_t history_retention_ms; /* these two as in struct sr_compactor */
+    uint64_t history_retention_revisions;
     const char *const *preferred_zones; /* borrowed */
     size_t preferred_zone_count;
     struct sr_controller_env env;
@@ -90,8 +90,8 @@ unsigned sr_controller_feature_level(const struct sr_controller *controller);
 /* What this node has counted while it led. */
 struct sr_controller_counts {
     uint64_t checks;    /* with equal states on more than half of the members */
-    uint64_t odd;       /* members found to differ */
-    uint64_t unclear;   /* with different states, and no majority for any */
+    uint64_t diverged;       /* members found to differ */
+    uint64_t inconclusive;   /* with different states, and no majority for any */
     uint64_t transfers; /* leadership transfers to a preferred zone */
 };
 /* Any thread. */

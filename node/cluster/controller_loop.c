@@ -28,7 +28,7 @@ struct sr_controller_loop {
     Strongroom__Membership initial_members;
     Strongroom__MemberInfo members[SR_MEMBERS_MAX];
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
-    struct sr_eraser eraser;
+    struct sr_erasure_task erasure;
     pthread_t thread;
     pthread_mutex_t mutex; /* guards stopping */
     pthread_cond_t changed;
@@ -43,7 +43,7 @@ static uint64_t now_ms(void *arg)
     return sr_clock_monotonic_ns() / 1000000 + 1;
 }
 
-static bool leads(void *arg)
+static bool is_leader(void *arg)
 {
     const struct sr_controller_loop *loop = arg;
     struct sr_consensus_info info;
@@ -51,20 +51,20 @@ static bool leads(void *arg)
     return info.is_leader;
 }
 
-static unsigned level_of(void *arg, uint64_t member)
+static unsigned feature_level_of(void *arg, uint64_t member)
 {
     const struct sr_controller_loop *loop = arg;
     const struct sr_peers *peers = sr_consensus_peers(loop->options.consensus);
     const struct sr_peer_metrics *metrics[SR_PEERS_MAX];
-    unsigned level = 0;
+    unsigned feature_level = 0;
     size_t count = sr_peers_metrics(peers, metrics);
     for (size_t i = 0; i < count; i++) {
         if (metrics[i]->member == member) {
-            level = (unsigned)sr_gauge_read(&metrics[i]->feature_level);
+            feature_level = (unsigned)sr_gauge_read(&metrics[i]->feature_level);
         }
     }
     sr_peers_metrics_done(peers);
-    return level;
+    return feature_level;
 }
 
 static uint64_t incarnation_of(void *arg, uint64_t member)
@@ -82,17 +82,17 @@ static size_t progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                : loop->options.progress(loop->options.arg, out, ret_age_ms);
 }
 
-static enum sr_api_error change(void *arg, const Strongroom__ClusterChange *change_wanted)
+static enum sr_api_error change(void *arg, const Strongroom__ClusterChange *command)
 {
     const struct sr_controller_loop *loop = arg;
-    return sr_proposer_change(loop->options.proposer, change_wanted, loop->options.config->name,
+    return sr_proposer_change(loop->options.proposer, command, loop->options.config->name,
                               CHANGE_TIMEOUT_MS);
 }
 
-static enum sr_api_error backup(void *arg, const Strongroom__BackupChange *change_wanted)
+static enum sr_api_error backup(void *arg, const Strongroom__BackupChange *command)
 {
     const struct sr_controller_loop *loop = arg;
-    return sr_proposer_backup(loop->options.proposer, change_wanted, loop->options.config->name,
+    return sr_proposer_backup(loop->options.proposer, command, loop->options.config->name,
                                CHANGE_TIMEOUT_MS);
 }
 
@@ -110,10 +110,10 @@ static enum sr_api_error sample(void *arg, int64_t revision, uint64_t time_ms)
                                      loop->options.config->name, CHANGE_TIMEOUT_MS);
 }
 
-static void set_feature_level(void *arg, unsigned level)
+static void set_feature_level(void *arg, unsigned feature_level)
 {
     const struct sr_controller_loop *loop = arg;
-    sr_proposer_set_level(loop->options.proposer, level);
+    sr_proposer_set_feature_level(loop->options.proposer, feature_level);
 }
 
 static void report(void *arg, const struct sr_store_check *check)
@@ -122,7 +122,7 @@ static void report(void *arg, const struct sr_store_check *check)
     sr_consensus_report_hash(loop->options.consensus, check->index, check->revision, check->hash);
 }
 
-static size_t reports(void *arg, struct sr_replica_report out[SR_MEMBERS_MAX])
+static size_t reports(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX])
 {
     const struct sr_controller_loop *loop = arg;
     return sr_consensus_hash_reports(loop->options.consensus, out);
@@ -150,7 +150,7 @@ static void trim_log(const struct sr_controller_loop_options *options)
     int64_t free_bytes = sr_gauge_read(&sr_store_metrics(options->store)->disk_free_bytes);
     if ((uint64_t)free_bytes < config->storage.disk_reserve_bytes &&
         sr_raftlog_disk_bytes(options->log) > TRIM_SEGMENTS * config->storage.log_segment_bytes) {
-        (void)sr_consensus_forget(options->consensus, sr_store_durable_index(options->store));
+        (void)sr_consensus_truncate_log(options->consensus, sr_store_durable_index(options->store));
     }
 }
 
@@ -198,13 +198,13 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
         .incarnation = options->incarnation,
         .backup = config->offsite != NULL,
         .check_interval_ms = config->cluster.replica_check_ms,
-        .keep_history_ms = config->storage.keep_history_ms,
-        .keep_history_revisions = config->storage.keep_history_revisions,
+        .history_retention_ms = config->storage.keep_history_ms,
+        .history_retention_revisions = config->storage.keep_history_revisions,
         .preferred_zones = (const char *const *)config->cluster.preferred_zones,
         .preferred_zone_count = config->cluster.preferred_zones_count,
         .env = {.now_ms = now_ms,
-                .leads = leads,
-                .level_of = level_of,
+                .is_leader = is_leader,
+                .feature_level_of = feature_level_of,
                 .incarnation_of = incarnation_of,
                 .progress = progress,
                 .change = change,
@@ -224,22 +224,22 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
 /* ---- The thread ---- */
 
 /* Wait for the next round. False: the loop is stopping. */
-static bool wait_a_round(struct sr_controller_loop *loop, unsigned tick_ms)
+static bool wait_for_tick(struct sr_controller_loop *loop, unsigned tick_ms)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
     pthread_mutex_lock(&loop->mutex);
     while (!loop->stopping && sr_clock_wait(&loop->changed, &loop->mutex, deadline_ns)) {
     }
-    bool goes_on = !loop->stopping;
+    bool is_running = !loop->stopping;
     pthread_mutex_unlock(&loop->mutex);
-    return goes_on;
+    return is_running;
 }
 
 static void *run_rounds(void *arg)
 {
     struct sr_controller_loop *loop = arg;
     unsigned tick_ms = 0;
-    while (wait_a_round(loop, tick_ms)) {
+    while (wait_for_tick(loop, tick_ms)) {
         if (loop->wanted != loop->options.config) {
             loop->options.config = loop->wanted;
             struct sr_controller_options options = describe_controller(loop);
@@ -253,8 +253,8 @@ static void *run_rounds(void *arg)
         Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
         trim_log(&loop->options);
         sr_store_set_audit_budget(loop->options.store, loop->options.config->audit.budget_bytes);
-        sr_audit_report(loop->options.store, &wanted);
-        sr_eraser_tick(&loop->eraser, &loop->options,
+        sr_audit_update_metrics(loop->options.store, &wanted);
+        sr_erasure_task_tick(&loop->erasure, &loop->options,
                        sr_controller_feature_level(loop->controller));
     }
     return NULL;

@@ -20,7 +20,7 @@ struct sr_controller_loop_options {
     const struct sr_raftlog *log;
     struct sr_consensus *consensus;
     struct sr_proposer *proposer;
-    /* See struct sr_service_context. NULL: nobody knows. */
+    /* See struct sr_api_env. NULL: nobody knows. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
     void *arg;

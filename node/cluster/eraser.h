@@ -10,7 +10,7 @@
 #include "node/cluster/controller_loop.h"
 
 /* All zeros at first. */
-struct sr_eraser {
+struct sr_erasure_task {
     /* What this member waits for. Later erasures do not move it, or it might never get there. */
     uint64_t erasures;
     uint32_t key_epoch;
@@ -18,11 +18,11 @@ struct sr_eraser {
     uint64_t key_index; /* the log must be truncated up to here */
     int64_t compacted;  /* the history must be compacted up to here; 0: not at all */
     unsigned rounds;    /* that it has waited */
-    unsigned rest;      /* rounds before patterns that were refused are proposed again */
+    unsigned backoff_rounds;      /* rounds before patterns that were refused are proposed again */
 };
 
-/* One round. @level: the cluster's feature level. Blocks while it proposes. */
-void sr_eraser_tick(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
-                    unsigned level);
+/* One round. @feature_level: the cluster's feature level. Blocks while it proposes. */
+void sr_erasure_task_tick(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
+                    unsigned feature_level);
 
 #endif

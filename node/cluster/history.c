@@ -26,16 +26,16 @@ static void sample_revision(const struct sr_controller_options *options)
 
 static void compact_history(struct sr_compactor *compactor,
                             const struct sr_controller_options *options, uint64_t now_ms,
-                            bool leads)
+                            bool is_leader)
 {
     struct sr_store *store = options->store;
     uint64_t wall_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
-    uint64_t keep_ms = compactor->keep_ms;
+    uint64_t retention_ms = compactor->retention_ms;
     struct sr_compactor_input input = {
         .revision = sr_store_revision(store),
         .compacted = sr_store_compact_revision(store),
-        .expired = wall_ms > keep_ms ? sr_revision_at_time(store, wall_ms - keep_ms) : 0};
-    int64_t revision = sr_compactor_tick(compactor, now_ms, leads, input);
+        .expired = wall_ms > retention_ms ? sr_revision_at_time(store, wall_ms - retention_ms) : 0};
+    int64_t revision = sr_compactor_tick(compactor, now_ms, is_leader, input);
     if (revision == 0) {
         return;
     }
@@ -49,11 +49,11 @@ static void compact_history(struct sr_compactor *compactor,
 }
 
 void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
-                     uint64_t now_ms, bool leads, unsigned feature_level)
+                     uint64_t now_ms, bool is_leader, unsigned feature_level)
 {
-    if (sr_compactor_sample_is_due(compactor, now_ms) && leads &&
+    if (sr_compactor_sample_is_due(compactor, now_ms) && is_leader &&
         feature_level >= SR_FEATURE_LEVEL_AUDIT) {
         sample_revision(options);
     }
-    compact_history(compactor, options, now_ms, leads);
+    compact_history(compactor, options, now_ms, is_leader);
 }

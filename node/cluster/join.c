@@ -29,7 +29,7 @@
 #define PAUSE_MS        1000
 #define REJECTIONS_MAX    6 /* in a row */
 
-static const atomic_bool never; /* no stop flag: a signal may end the process here */
+static const atomic_bool never_stop; /* no stop flag: a signal may end the process here */
 
 /* ---- The token ---- */
 
@@ -55,7 +55,7 @@ static int read_token(const char *path, struct sr_buf *ret_token, struct sr_err 
     if (got < 0) {
         return sr_err_errno(err, SR_IO, failed, "read token_file %s", path);
     }
-    if (sr_secret_file_is_open(&info)) {
+    if (sr_secret_file_is_exposed(&info)) {
         return sr_err_set(err, SR_KEY,
                           "token_file %s: mode %04o lets others at it; run: "
                           "chmod 0600 %s",
@@ -135,7 +135,7 @@ static int join_via_member(const struct sr_config *config, const char *address,
                                       .purpose = STRONGROOM__HELLO__PURPOSE__JOIN,
                                       .feature_level = config->cluster.feature_level,
                                       .tls = &tls,
-                                      .stop = &never};
+                                      .stop = &never_stop};
     struct sr_bulk *bulk = NULL;
     int status = sr_bulk_connect(&options, &bulk, err);
     if (status == SR_OK) {
@@ -153,7 +153,7 @@ static int join_with_retries(const struct sr_config *config, const struct sr_buf
     const struct sr_config_join *join = config->cluster.join;
     char logged[SR_ERR_TEXT_MAX] = "";
     for (unsigned rejections = 0;;) {
-        bool may_come = false;
+        bool is_retryable = false;
         bool is_rejected = false;
         struct sr_err rejection = {0};
         for (unsigned i = 0; i < join->peers_count; i++) {
@@ -165,13 +165,13 @@ static int join_with_retries(const struct sr_config *config, const struct sr_buf
                 is_rejected = true;
                 rejection = *err;
             }
-            may_come = may_come || status == SR_AGAIN || status == SR_LIMIT;
+            is_retryable = is_retryable || status == SR_AGAIN || status == SR_LIMIT;
             if (strcmp(logged, err->text) != 0) {
                 memcpy(logged, err->text, sizeof(logged));
                 sr_log(SR_LOG_WARN, "join", "not yet", "reason=\"%s\"", err->text);
             }
         }
-        rejections = is_rejected && !may_come ? rejections + 1 : 0;
+        rejections = is_rejected && !is_retryable ? rejections + 1 : 0;
         if (rejections == REJECTIONS_MAX) {
             *err = rejection;
             return SR_REJECTED;
@@ -217,7 +217,7 @@ int sr_join(struct sr_config *config, struct sr_err *err)
         return SR_OK;
     }
     if (status == SR_NOT_FOUND) {
-        int left = sr_rejoin_take(config, err);
+        int left = sr_rejoin_load(config, err);
         if (left != SR_OK || config->cluster.join == NULL) {
             return left;
         }
@@ -230,8 +230,8 @@ int sr_join(struct sr_config *config, struct sr_err *err)
         }
     }
     if (status == SR_OK) {
-        sr_rejoin_forget(config);
-        status = sr_joined_take(config, joined, err);
+        sr_rejoin_remove(config);
+        status = sr_joined_apply(config, joined, err);
     }
     strongroom__join_reply__free_unpacked(joined, NULL);
     return status;

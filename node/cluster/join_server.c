@@ -56,22 +56,22 @@ static uint64_t now_ms(void)
     return sr_clock_monotonic_ns() / 1000000;
 }
 
-static struct claimer *take_claimer(struct sr_join_server *server)
+static struct claimer *acquire_claimer(struct sr_join_server *server)
 {
-    struct claimer *free_one = NULL;
+    struct claimer *idle = NULL;
     pthread_mutex_lock(&server->mutex);
-    for (size_t i = 0; i < SR_PEER_BULK_MAX && free_one == NULL; i++) {
+    for (size_t i = 0; i < SR_PEER_BULK_MAX && idle == NULL; i++) {
         if (!server->claimers[i].is_busy) {
-            free_one = &server->claimers[i];
+            idle = &server->claimers[i];
         }
     }
-    sr_check(free_one != NULL); /* as many as there are bulk connections */
-    free_one->is_busy = true;
+    sr_check(idle != NULL); /* as many as there are bulk connections */
+    idle->is_busy = true;
     pthread_mutex_unlock(&server->mutex);
-    return free_one;
+    return idle;
 }
 
-static void give_back(struct sr_join_server *server, struct claimer *claimer)
+static void release_claimer(struct sr_join_server *server, struct claimer *claimer)
 {
     pthread_mutex_lock(&server->mutex);
     claimer->is_busy = false;
@@ -158,16 +158,16 @@ static int send_reply(struct sr_bulk *bulk, Strongroom__JoinReply *reply, struct
 static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, const char *name,
                            bool later, const char *reason)
 {
-    unsigned left_out = 0;
+    unsigned suppressed = 0;
     char text[SR_ERR_TEXT_MAX];
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
     snprintf(text, sizeof(text), "%s", reason);
     reply.rejection = text;
     reply.retryable = later;
-    if (sr_log_rate_allows(&server->rejections, &left_out)) {
+    if (sr_log_rate_allows(&server->rejections, &suppressed)) {
         sr_log(SR_LOG_WARN, "join", later ? "not now" : "refused",
                "name=%.64s address=%s reason=\"%s\" not_logged=%u", name, sr_bulk_address(bulk),
-               text, left_out);
+               text, suppressed);
     }
     (void)send_reply(bulk, &reply, NULL);
 }
@@ -175,15 +175,15 @@ static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, 
 static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, uint64_t member)
 {
     struct sr_err err = {0};
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
-    if (sr_store_membership(server->store, &record, &err) == SR_OK) {
-        for (size_t i = 0; i < record->n_members; i++) {
-            record->members[i]->token_hash.len = 0; /* its memory stays the record's */
+    if (sr_store_membership(server->store, &membership, &err) == SR_OK) {
+        for (size_t i = 0; i < membership->n_members; i++) {
+            membership->members[i]->token_hash.len = 0; /* its memory stays the record's */
         }
         reply.cluster_id = server->cluster_id;
         reply.member_id = member;
-        reply.membership = record;
+        reply.membership = membership;
         if (send_reply(bulk, &reply, &err) == SR_OK) {
             sr_log(SR_LOG_INFO, "join", "let in", "member=%016" PRIx64 " address=%s", member,
                    sr_bulk_address(bulk));
@@ -193,7 +193,7 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
         sr_log(SR_LOG_WARN, "join", "not told its identity", "member=%016" PRIx64 " reason=\"%s\"",
                member, err.text);
     }
-    strongroom__membership__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
@@ -210,7 +210,7 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
     own.feature_level = message->feature_level;
     own.token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, request->client.claim};
     enum sr_api_error error = claim(request, epoch, &own);
-    if (error != SR_API_NONE && error != SR_API_CLUSTER_CHANGED) {
+    if (error != SR_API_NONE && error != SR_API_MEMBERSHIP_CHANGED) {
         bool is_final = error == SR_API_MEMBER_CLAIMED || error == SR_API_MEMBER_INVALID ||
                         error == SR_API_MEMBER_NAME_EXISTS || error == SR_API_MEMBER_NOT_FOUND;
         reject_request(request->server, request->bulk, message->name, !is_final,
@@ -219,41 +219,41 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
     return error;
 }
 
-/* SR_API_NONE: the node is @ret_member now. CLUSTER_CHANGED: try again. Else it was refused. */
+/* SR_API_NONE: the node is @ret_member now. MEMBERSHIP_CHANGED: try again. Else it was refused. */
 static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
 {
     struct sr_err err = {0};
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     const char *name = request->message->name;
-    if (sr_store_membership(request->server->store, &record, &err) != SR_OK) {
+    if (sr_store_membership(request->server->store, &membership, &err) != SR_OK) {
         reject_request(request->server, request->bulk, name, true, err.text);
         return SR_API_STORE_FAILED;
     }
     enum sr_api_error error = SR_API_MEMBER_NOT_FOUND;
-    size_t at = sr_join_match(record, request->message, &request->client, &err);
-    if (record->epoch == 0) {
+    size_t at = sr_join_match(membership, request->message, &request->client, &err);
+    if (membership->epoch == 0) {
         reject_request(request->server, request->bulk, name, true,
                        "the record of the members is not there yet");
-    } else if (at == record->n_members) {
+    } else if (at == membership->n_members) {
         reject_request(request->server, request->bulk, name, false, err.text);
     } else {
-        *ret_member = record->members[at]->id;
-        error = claim_slot(request, record->epoch, record->members[at]);
+        *ret_member = membership->members[at]->id;
+        error = claim_slot(request, membership->epoch, membership->members[at]);
     }
-    strongroom__membership__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     return error;
 }
 
 static void serve(struct request *request)
 {
-    enum sr_api_error error = SR_API_CLUSTER_CHANGED;
+    enum sr_api_error error = SR_API_MEMBERSHIP_CHANGED;
     uint64_t member = 0;
-    for (int i = 0; i < TRIES_MAX && error == SR_API_CLUSTER_CHANGED; i++) {
+    for (int i = 0; i < TRIES_MAX && error == SR_API_MEMBERSHIP_CHANGED; i++) {
         error = try_once(request, &member);
     }
     if (error == SR_API_NONE) {
         accept_request(request->server, request->bulk, member);
-    } else if (error == SR_API_CLUSTER_CHANGED) {
+    } else if (error == SR_API_MEMBERSHIP_CHANGED) {
         reject_request(request->server, request->bulk, request->message->name, true,
                        "the members are changing");
     }
@@ -262,7 +262,7 @@ static void serve(struct request *request)
 /* The request, if it is one. */
 static const Strongroom__JoinRequest *receive(struct sr_join_server *server, struct sr_bulk *bulk)
 {
-    unsigned left_out = 0;
+    unsigned suppressed = 0;
     struct sr_err err = {0};
     struct sr_frame frame;
     int status = sr_bulk_receive(bulk, &frame, &err);
@@ -271,9 +271,9 @@ static const Strongroom__JoinRequest *receive(struct sr_join_server *server, str
         status = sr_err_set(&err, SR_INVALID, "a message of kind %d where a request is expected",
                             (int)frame.envelope->message_case);
     }
-    if (status != SR_OK && sr_log_rate_allows(&server->rejections, &left_out)) {
+    if (status != SR_OK && sr_log_rate_allows(&server->rejections, &suppressed)) {
         sr_log(SR_LOG_WARN, "join", "no request", "address=%s reason=\"%s\" not_logged=%u",
-               sr_bulk_address(bulk), err.text, left_out);
+               sr_bulk_address(bulk), err.text, suppressed);
     }
     if (status != SR_OK) {
         return NULL;
@@ -297,14 +297,14 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
         return;
     }
     struct request request = {.server = server,
-                              .claimer = take_claimer(server),
+                              .claimer = acquire_claimer(server),
                               .bulk = bulk,
                               .message = message,
                               .client.has_name = sr_bulk_has_dns_name(bulk, message->name),
                               .deadline_ms = now_ms() + TIMEOUT_MS};
     sr_token_claim(key, (const char *)message->token.data, message->token.len, request.client.claim);
     serve(&request);
-    give_back(server, request.claimer);
+    release_claimer(server, request.claimer);
 }
 
 /* ---- All of it ---- */

@@ -14,30 +14,30 @@ static const struct sr_member_progress *find_progress(const struct sr_member_pro
     return NULL;
 }
 
-static bool is_quarantined(const Strongroom__Membership *record, uint64_t member)
+static bool is_quarantined(const Strongroom__Membership *membership, uint64_t member)
 {
-    for (size_t i = 0; i < record->n_alarms; i++) {
-        if (record->alarms[i]->member_id == member &&
-            record->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        if (membership->alarms[i]->member_id == member &&
+            membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
             return true;
         }
     }
     return false;
 }
 
-void sr_member_health(const Strongroom__Membership *record,
+void sr_member_health(const Strongroom__Membership *membership,
                       const struct sr_member_progress *progress, size_t count,
                       struct sr_zone_member *out)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberInfo *member = record->members[i];
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
         const struct sr_member_progress *one = find_progress(progress, count, member->id);
         out[i] = (struct sr_zone_member){.id = member->id,
                                          .name = member->name,
                                          .zone = member->zone,
                                          .voter = one != NULL && one->role == SR_ROLE_VOTER,
                                          .healthy = one != NULL && one->up && one->caught_up &&
-                                                    !is_quarantined(record, member->id)};
+                                                    !is_quarantined(membership, member->id)};
     }
 }
 

@@ -10,9 +10,9 @@
 #include "node/consensus/core/progress.h"
 #include "proto/cluster.pb-c.h"
 
-/* Fill @out with one entry for each member of @record, in its order. A quarantined member is not
- * healthy. Texts belong to @record. */
-void sr_member_health(const Strongroom__Membership *record,
+/* Fill @out with one entry for each member of @membership, in its order. A quarantined member is not
+ * healthy. Texts belong to @membership. */
+void sr_member_health(const Strongroom__Membership *membership,
                       const struct sr_member_progress *progress, size_t count,
                       struct sr_zone_member *out);
 /* How many entries of the leader's log @one of @progress lacks. -1: that is not known, since it has

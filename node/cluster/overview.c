@@ -6,17 +6,17 @@
 
 #include "proto/rpc.pb-c.h"
 
-static const char *zone_of(const Strongroom__Membership *record, uint64_t id)
+static const char *zone_of(const Strongroom__Membership *membership, uint64_t id)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->id == id) {
-            return record->members[i]->zone;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id == id) {
+            return membership->members[i]->zone;
         }
     }
     return ""; /* on its way out */
 }
 
-static void count_voters(const Strongroom__Membership *record,
+static void count_voters(const Strongroom__Membership *membership,
                          const struct sr_member_progress *progress, size_t count,
                          struct sr_cluster_overview *ret)
 {
@@ -24,7 +24,7 @@ static void count_voters(const Strongroom__Membership *record,
     for (size_t i = 0; i < count; i++) {
         members[i] = (struct sr_zone_member){.id = progress[i].id,
                                              .name = "",
-                                             .zone = zone_of(record, progress[i].id),
+                                             .zone = zone_of(membership, progress[i].id),
                                              .voter = progress[i].role == SR_ROLE_VOTER,
                                              .healthy = progress[i].up && progress[i].caught_up};
         ret->voters += members[i].voter;
@@ -37,24 +37,24 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
                          const struct sr_member_progress *progress, size_t progress_count,
                          uint64_t age_ms, struct sr_cluster_overview *ret)
 {
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
     *ret = (struct sr_cluster_overview){.zones_survivable = -1,
                                         .feature_level = sr_controller_feature_level(controller)};
     sr_controller_counts(controller, &ret->controller);
     ret->quarantined = (sr_store_alarms(store) & SR_ALARM_CORRUPT_HERE) != 0;
-    if (sr_store_membership(store, &record, &err) != SR_OK) {
+    if (sr_store_membership(store, &membership, &err) != SR_OK) {
         return;
     }
-    ret->epoch = record->epoch;
-    ret->members = record->n_members;
-    for (size_t i = 0; i < record->n_alarms; i++) {
-        bool corrupt = record->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    ret->epoch = membership->epoch;
+    ret->members = membership->n_members;
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        bool corrupt = membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
         ret->alarms_corrupt += corrupt;
         ret->alarms_no_space += !corrupt;
     }
-    if (record->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {
-        count_voters(record, progress, progress_count, ret);
+    if (membership->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {
+        count_voters(membership, progress, progress_count, ret);
     }
-    strongroom__membership__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
 }

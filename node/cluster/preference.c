@@ -12,7 +12,7 @@
 #define LEAD_MS_MIN    UINT64_C(10000)    /* a new leader has other things to do */
 #define HEALTHY_MS_MIN UINT64_C(10000)    /* of the voter that is to lead */
 #define HEALTHY_MS_MAX UINT64_C(3600000)  /* doubling ends there */
-#define FORGIVEN_MS    UINT64_C(86400000) /* healthy this long: earlier transfers do not count */
+#define BACKOFF_RESET_MS    UINT64_C(86400000) /* healthy this long: earlier transfers do not count */
 
 static size_t rank_of(const struct sr_preference *preference, const char *zone)
 {
@@ -49,7 +49,7 @@ static size_t index_of(const struct sr_preference *preference, uint64_t id)
 }
 
 /* Nothing is known of any member: their time of health begins anew. */
-static void lose_sight(struct sr_preference *preference)
+static void reset_health(struct sr_preference *preference)
 {
     for (size_t i = 0; i < preference->seen_count; i++) {
         preference->seen[i].healthy_since_ms = 0;
@@ -57,12 +57,12 @@ static void lose_sight(struct sr_preference *preference)
 }
 
 /* Forget who has left, add who is new, and note since when each member is healthy. */
-static void watch(struct sr_preference *preference, uint64_t now_ms,
+static void update_health(struct sr_preference *preference, uint64_t now_ms,
                   const struct sr_zone_member *members, size_t count)
 {
     size_t kept = 0;
     if (count == 0) {
-        lose_sight(preference);
+        reset_health(preference);
         return;
     }
     for (size_t i = 0; i < preference->seen_count; i++) {
@@ -82,13 +82,13 @@ static void watch(struct sr_preference *preference, uint64_t now_ms,
             preference->seen[at].healthy_since_ms = 0;
         } else if (preference->seen[at].healthy_since_ms == 0) {
             preference->seen[at].healthy_since_ms = now_ms;
-        } else if (now_ms - preference->seen[at].healthy_since_ms >= FORGIVEN_MS) {
+        } else if (now_ms - preference->seen[at].healthy_since_ms >= BACKOFF_RESET_MS) {
             preference->seen[at].transfers = 0;
         }
     }
 }
 
-static bool is_steady(const struct sr_preference *preference, uint64_t now_ms, uint64_t id)
+static bool is_stable(const struct sr_preference *preference, uint64_t now_ms, uint64_t id)
 {
     size_t at = index_of(preference, id);
     uint64_t needed_ms = HEALTHY_MS_MIN;
@@ -108,7 +108,7 @@ static uint64_t choose(const struct sr_preference *preference, uint64_t now_ms, 
     for (size_t i = 0; i < count; i++) {
         size_t other = rank_of(preference, members[i].zone);
         if (is_candidate(&members[i]) && other < rank &&
-            is_steady(preference, now_ms, members[i].id)) {
+            is_stable(preference, now_ms, members[i].id)) {
             chosen = members[i].id;
             rank = other;
         }
@@ -117,19 +117,19 @@ static uint64_t choose(const struct sr_preference *preference, uint64_t now_ms, 
 }
 
 uint64_t sr_preference_tick(struct sr_preference *preference, uint64_t now_ms, uint64_t self,
-                            bool leads, const struct sr_zone_member *members, size_t count)
+                            bool is_leader, const struct sr_zone_member *members, size_t count)
 {
     const struct sr_zone_member *own = find_member(members, count, self);
     sr_check(count <= SR_MEMBERS_MAX);
-    watch(preference, now_ms, members, count);
-    if (!leads || own == NULL) {
-        preference->led_since_ms = 0;
+    update_health(preference, now_ms, members, count);
+    if (!is_leader || own == NULL) {
+        preference->leader_since_ms = 0;
         return 0;
     }
-    if (preference->led_since_ms == 0) {
-        preference->led_since_ms = now_ms;
+    if (preference->leader_since_ms == 0) {
+        preference->leader_since_ms = now_ms;
     }
-    if (now_ms - preference->led_since_ms < LEAD_MS_MIN) {
+    if (now_ms - preference->leader_since_ms < LEAD_MS_MIN) {
         return 0;
     }
     uint64_t chosen = choose(preference, now_ms, rank_of(preference, own->zone), members, count);

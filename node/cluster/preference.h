@@ -16,7 +16,7 @@
 struct sr_preference {
     const char *const *zones; /* the best first; borrowed */
     size_t zone_count;
-    uint64_t led_since_ms; /* 0: we do not lead */
+    uint64_t leader_since_ms; /* 0: we do not lead */
     struct {
         uint64_t id;
         uint64_t healthy_since_ms; /* 0: it is not */
@@ -29,6 +29,6 @@ struct sr_preference {
  * it about once a second on every node, with all members. @count is 0 while nothing recent is known
  * of them. @now_ms is monotonic and above 0. */
 uint64_t sr_preference_tick(struct sr_preference *preference, uint64_t now_ms, uint64_t self,
-                            bool leads, const struct sr_zone_member *members, size_t count);
+                            bool is_leader, const struct sr_zone_member *members, size_t count);
 
 #endif

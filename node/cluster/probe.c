@@ -68,7 +68,7 @@ static void *run_probe(void *arg)
         status = probe_member(probe, &err);
     }
     if (status != SR_OK) {
-        result = SR_API_MEMBER_NOT_THERE;
+        result = SR_API_MEMBER_UNREACHABLE;
         sr_log(SR_LOG_WARN, "peer", "a member is not where it was said to be",
                "member=%s address=%s reason=\"%s\"", probe->name, probe->address, err.text);
     }

@@ -24,7 +24,7 @@ struct sr_probes_options {
 
 struct sr_probes *sr_probes_new(const struct sr_probes_options *options);
 /* Ask at @address (host:port) for @member, whose certificate must carry @name. The answer goes to
- * @origin and @sequence. It is NONE, or MEMBER_NOT_THERE: then the log says why. False:
+ * @origin and @sequence. It is NONE, or MEMBER_UNREACHABLE: then the log says why. False:
  * SR_PROBES_MAX are running already. Any thread. */
 bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
                    const char *name, const char *address);

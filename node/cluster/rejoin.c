@@ -49,7 +49,7 @@ static void free_join(struct sr_config_join *join)
     sr_free(join);
 }
 
-int sr_rejoin_take(struct sr_config *config, struct sr_err *err)
+int sr_rejoin_load(struct sr_config *config, struct sr_err *err)
 {
     char path[PATH_MAX];
     path_of(config, "join-peers", path);
@@ -72,7 +72,7 @@ int sr_rejoin_take(struct sr_config *config, struct sr_err *err)
     return SR_OK;
 }
 
-void sr_rejoin_forget(const struct sr_config *config)
+void sr_rejoin_remove(const struct sr_config *config)
 {
     char path[PATH_MAX];
     path_of(config, "join-peers", path);

@@ -13,8 +13,8 @@
 
 /* If the files are there, replace cluster.join of @config by what they say. SR_CORRUPT: no rebuild
  * has written them. SR_IO. */
-int sr_rejoin_take(struct sr_config *config, struct sr_err *err);
+int sr_rejoin_load(struct sr_config *config, struct sr_err *err);
 /* The node has its place: remove both files, if they are there. */
-void sr_rejoin_forget(const struct sr_config *config);
+void sr_rejoin_remove(const struct sr_config *config);
 
 #endif

@@ -37,47 +37,47 @@ static void quarantine(const struct sr_controller_options *options, uint64_t mem
     }
 }
 
-static void compare_replicas(struct sr_replica_check *check,
+static void compare_hashes(struct sr_consistency_check *check,
                              const struct sr_controller_options *options, uint64_t now_ms,
-                             const Strongroom__Membership *record)
+                             const Strongroom__Membership *membership)
 {
-    struct sr_replica_report reports[SR_MEMBERS_MAX];
+    struct sr_hash_report reports[SR_MEMBERS_MAX];
     uint64_t members[SR_MEMBERS_MAX];
-    uint64_t odd[SR_MEMBERS_MAX];
+    uint64_t diverged[SR_MEMBERS_MAX];
     size_t member_count = 0;
-    size_t odd_count = 0;
+    size_t diverged_count = 0;
     size_t count = options->env.reports(options->env.arg, reports);
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->feature_level > 0) {
-            members[member_count++] = record->members[i]->id;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->feature_level > 0) {
+            members[member_count++] = membership->members[i]->id;
         }
     }
     bool timed_out = now_ms - check->checking_since_ms >= REPORT_TIMEOUT_MS;
-    enum sr_replicas found = sr_replicas_judge(reports, count, check->checking_index, members,
-                                               member_count, timed_out, odd, &odd_count);
-    if (found == SR_REPLICAS_WAIT && !timed_out) {
+    enum sr_consistency_result found = sr_consistency_compare(reports, count, check->checking_index, members,
+                                               member_count, timed_out, diverged, &diverged_count);
+    if (found == SR_CONSISTENCY_PENDING && !timed_out) {
         return;
     }
-    if (found == SR_REPLICAS_EQUAL) {
+    if (found == SR_CONSISTENCY_EQUAL) {
         atomic_fetch_add(&check->checks, 1);
         sr_log(SR_LOG_DEBUG, "steward", "replicas are equal", "index=%" PRIu64,
                check->checking_index);
-    } else if (found == SR_REPLICAS_UNCLEAR) {
-        atomic_fetch_add(&check->unclear, 1);
+    } else if (found == SR_CONSISTENCY_INCONCLUSIVE) {
+        atomic_fetch_add(&check->inconclusive, 1);
         sr_log(SR_LOG_ERROR, "steward", "replicas differ, and no majority says which is right",
                "index=%" PRIu64, check->checking_index);
-    } else if (found == SR_REPLICAS_WAIT) {
+    } else if (found == SR_CONSISTENCY_PENDING) {
         sr_log(SR_LOG_WARN, "steward", "too few members reported on a replica check",
                "index=%" PRIu64 " reports=%zu", check->checking_index, count);
     }
-    atomic_fetch_add(&check->odd, odd_count);
-    for (size_t i = 0; i < odd_count; i++) {
-        quarantine(options, odd[i], check->checking_index);
+    atomic_fetch_add(&check->diverged, diverged_count);
+    for (size_t i = 0; i < diverged_count; i++) {
+        quarantine(options, diverged[i], check->checking_index);
     }
     check->checking_index = 0;
 }
 
-static void propose_check(struct sr_replica_check *check,
+static void propose_check(struct sr_consistency_check *check,
                           const struct sr_controller_options *options, uint64_t now_ms)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
@@ -93,13 +93,13 @@ static void propose_check(struct sr_replica_check *check,
     }
 }
 
-void sr_replica_check_tick(struct sr_replica_check *check,
-                           const struct sr_controller_options *options, uint64_t now_ms, bool leads,
-                           const Strongroom__Membership *record)
+void sr_consistency_check_tick(struct sr_consistency_check *check,
+                           const struct sr_controller_options *options, uint64_t now_ms, bool is_leader,
+                           const Strongroom__Membership *membership)
 {
-    sr_check(record->epoch > 0);
+    sr_check(membership->epoch > 0);
     struct sr_store_check ours;
-    if (!leads) {
+    if (!is_leader) {
         check->checking_index = 0;
         check->checked_at_ms = now_ms; /* the first one when we lead is an interval away */
     } else if (check->checking_index == 0 &&
@@ -111,7 +111,7 @@ void sr_replica_check_tick(struct sr_replica_check *check,
         check->reported_index = ours.index;
         options->env.report(options->env.arg, &ours);
     }
-    if (leads && check->checking_index != 0) {
-        compare_replicas(check, options, now_ms, record);
+    if (is_leader && check->checking_index != 0) {
+        compare_hashes(check, options, now_ms, membership);
     }
 }

@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include <string.h>
 
-static const struct sr_replica_report *report_of(const struct sr_replica_report *reports,
+static const struct sr_hash_report *report_of(const struct sr_hash_report *reports,
                                                  size_t count, uint64_t index, uint64_t member)
 {
     for (size_t i = 0; i < count; i++) {
@@ -19,23 +19,23 @@ static const struct sr_replica_report *report_of(const struct sr_replica_report 
     return NULL;
 }
 
-static bool same(const struct sr_replica_report *a, const struct sr_replica_report *b)
+static bool reports_equal(const struct sr_hash_report *a, const struct sr_hash_report *b)
 {
     return a->revision == b->revision && memcmp(a->hash, b->hash, sizeof(a->hash)) == 0;
 }
 
 /* The reports on one index, at most one of each member. */
 struct reported {
-    const struct sr_replica_report *list[SR_MEMBERS_MAX];
+    const struct sr_hash_report *list[SR_MEMBERS_MAX];
     size_t count;
 };
 
-static struct reported collect(const struct sr_replica_report *reports, size_t count,
+static struct reported collect(const struct sr_hash_report *reports, size_t count,
                                uint64_t index, const uint64_t *members, size_t member_count)
 {
     struct reported reported = {0};
     for (size_t i = 0; i < member_count && i < SR_MEMBERS_MAX; i++) {
-        const struct sr_replica_report *one = report_of(reports, count, index, members[i]);
+        const struct sr_hash_report *one = report_of(reports, count, index, members[i]);
         if (one != NULL) {
             reported.list[reported.count++] = one;
         }
@@ -43,43 +43,43 @@ static struct reported collect(const struct sr_replica_report *reports, size_t c
     return reported;
 }
 
-static size_t followers_of(const struct reported *reported, const struct sr_replica_report *report)
+static size_t count_matching(const struct reported *reported, const struct sr_hash_report *report)
 {
-    size_t followers = 0;
+    size_t matching = 0;
     for (size_t i = 0; i < reported->count; i++) {
-        followers += same(reported->list[i], report);
+        matching += reports_equal(reported->list[i], report);
     }
-    return followers;
+    return matching;
 }
 
-enum sr_replicas sr_replicas_judge(const struct sr_replica_report *reports, size_t count,
+enum sr_consistency_result sr_consistency_compare(const struct sr_hash_report *reports, size_t count,
                                    uint64_t index, const uint64_t *members, size_t member_count,
-                                   bool complete, uint64_t ret_odd[SR_MEMBERS_MAX],
-                                   size_t *ret_odd_count)
+                                   bool complete, uint64_t ret_diverged[SR_MEMBERS_MAX],
+                                   size_t *ret_diverged_count)
 {
     sr_check(member_count <= SR_MEMBERS_MAX);
     struct reported reported = collect(reports, count, index, members, member_count);
-    const struct sr_replica_report *right = NULL;
-    size_t odd = 0;
+    const struct sr_hash_report *majority = NULL;
+    size_t diverged = 0;
     complete = complete || reported.count == member_count;
     for (size_t i = 0; i < reported.count; i++) {
-        if (followers_of(&reported, reported.list[i]) > member_count / 2) {
-            right = reported.list[i];
+        if (count_matching(&reported, reported.list[i]) > member_count / 2) {
+            majority = reported.list[i];
         }
     }
-    if (right == NULL) {
+    if (majority == NULL) {
         bool differ =
-            reported.count > 0 && followers_of(&reported, reported.list[0]) < reported.count;
-        return complete && differ ? SR_REPLICAS_UNCLEAR : SR_REPLICAS_WAIT;
+            reported.count > 0 && count_matching(&reported, reported.list[0]) < reported.count;
+        return complete && differ ? SR_CONSISTENCY_INCONCLUSIVE : SR_CONSISTENCY_PENDING;
     }
     for (size_t i = 0; i < reported.count; i++) {
-        if (!same(reported.list[i], right)) {
-            ret_odd[odd++] = reported.list[i]->member;
+        if (!reports_equal(reported.list[i], majority)) {
+            ret_diverged[diverged++] = reported.list[i]->member;
         }
     }
-    *ret_odd_count = odd;
-    if (odd > 0) {
-        return SR_REPLICAS_ODD;
+    *ret_diverged_count = diverged;
+    if (diverged > 0) {
+        return SR_CONSISTENCY_DIVERGED;
     }
-    return complete ? SR_REPLICAS_EQUAL : SR_REPLICAS_WAIT;
+    return complete ? SR_CONSISTENCY_EQUAL : SR_CONSISTENCY_PENDING;
 }

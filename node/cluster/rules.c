@@ -17,10 +17,10 @@ struct cluster {
     size_t count;
 };
 
-struct question {
+struct change {
     enum sr_rule_action action;
     struct sr_zone_member target;
-    int zones_min;
+    int zone_tolerance;
     struct cluster before;
 };
 
@@ -48,7 +48,7 @@ static void add_voter(struct cluster *cluster, const char *zone)
         (struct sr_zone_member){.name = "", .zone = zone, .voter = true, .healthy = true};
 }
 
-static void drop(struct cluster *cluster, uint64_t id)
+static void remove_member(struct cluster *cluster, uint64_t id)
 {
     size_t kept = 0;
     for (size_t i = 0; i < cluster->count; i++) {
@@ -69,13 +69,13 @@ static struct sr_zone_member *find_member(struct cluster *cluster, uint64_t id)
     return NULL;
 }
 
-/* What @question makes of @cluster. */
-static struct cluster after(const struct question *question, struct cluster cluster)
+/* What @change makes of @cluster. */
+static struct cluster apply_change(const struct change *change, struct cluster cluster)
 {
-    struct sr_zone_member *target = find_member(&cluster, question->target.id);
-    switch (question->action) {
+    struct sr_zone_member *target = find_member(&cluster, change->target.id);
+    switch (change->action) {
     case SR_ACTION_REMOVE:
-        drop(&cluster, question->target.id);
+        remove_member(&cluster, change->target.id);
         break;
     case SR_ACTION_DRAIN:
     case SR_ACTION_MOVE:
@@ -85,7 +85,7 @@ static struct cluster after(const struct question *question, struct cluster clus
         target->voter = true;
         break;
     case SR_ACTION_ADD:
-        add_voter(&cluster, question->target.zone); /* by the time it votes it is healthy */
+        add_voter(&cluster, change->target.zone); /* by the time it votes it is healthy */
         break;
     }
     return cluster;
@@ -93,33 +93,33 @@ static struct cluster after(const struct question *question, struct cluster clus
 
 /* ---- The rules ---- */
 
-static bool keeps_quorum(const struct question *question, const struct cluster *cluster)
+static bool keeps_quorum(const struct change *change, const struct cluster *cluster)
 {
-    struct cluster next = after(question, *cluster);
+    struct cluster next = apply_change(change, *cluster);
     /* Voters that are not healthy may still form a quorum, which a drain would end. */
     return survivable(&next) >= 0 ||
-           (survivable(cluster) < 0 && question->action != SR_ACTION_DRAIN);
+           (survivable(cluster) < 0 && change->action != SR_ACTION_DRAIN);
 }
 
-static int demanded(const struct question *question, const struct cluster *cluster)
+static int required_tolerance(const struct change *change, const struct cluster *cluster)
 {
     int best = sr_zones_survivable_at_best(cluster->members, cluster->count);
-    return best < question->zones_min ? best : question->zones_min;
+    return best < change->zone_tolerance ? best : change->zone_tolerance;
 }
 
 /* One zone at a time: even if all of the target's zone is gone, the rest must be enough. */
-static bool drain_keeps_zones(const struct question *question, struct cluster cluster)
+static bool drain_keeps_zones(const struct change *change, struct cluster cluster)
 {
-    int demand = demanded(question, &cluster);
-    if (demand <= 0) {
+    int required = required_tolerance(change, &cluster);
+    if (required <= 0) {
         return true;
     }
     for (size_t i = 0; i < cluster.count; i++) {
-        if (strcmp(cluster.members[i].zone, question->target.zone) == 0) {
+        if (strcmp(cluster.members[i].zone, change->target.zone) == 0) {
             cluster.members[i].healthy = false;
         }
     }
-    return survivable(&cluster) >= demand - 1;
+    return survivable(&cluster) >= required - 1;
 }
 
 static size_t count_voters(const struct cluster *cluster)
@@ -133,7 +133,7 @@ static size_t count_voters(const struct cluster *cluster)
 
 /* How many zones @cluster could lose with one more voter in @zone, if everybody were healthy. If
  * that makes the number of voters even, one more is added in the zone where it helps most. */
-static int promise(const struct cluster *cluster, const char *zone)
+static int best_case_tolerance(const struct cluster *cluster, const char *zone)
 {
     struct cluster next = *cluster;
     add_voter(&next, zone);
@@ -148,13 +148,13 @@ static int promise(const struct cluster *cluster, const char *zone)
 }
 
 /* The zone where one more voter helps most. If several are equal, the question's own. */
-static const char *best_zone(const struct question *question, struct cluster cluster)
+static const char *best_zone(const struct change *change, struct cluster cluster)
 {
-    const char *best = question->target.zone;
-    drop(&cluster, question->target.id);
+    const char *best = change->target.zone;
+    remove_member(&cluster, change->target.id);
     for (size_t i = 0; i < cluster.count; i++) {
         const char *zone = cluster.members[i].zone;
-        if (promise(&cluster, zone) > promise(&cluster, best)) {
+        if (best_case_tolerance(&cluster, zone) > best_case_tolerance(&cluster, best)) {
             best = zone;
         }
     }
@@ -162,12 +162,12 @@ static const char *best_zone(const struct question *question, struct cluster clu
 }
 
 /* A new voter may go where it helps less, as long as the minimum stays within reach. */
-static bool growth_keeps_zones(const struct question *question, struct cluster cluster)
+static bool growth_keeps_zones(const struct change *change, struct cluster cluster)
 {
-    const char *zone = best_zone(question, cluster);
-    drop(&cluster, question->target.id);
-    int promised = promise(&cluster, question->target.zone);
-    return promised >= question->zones_min || promised >= promise(&cluster, zone);
+    const char *zone = best_zone(change, cluster);
+    remove_member(&cluster, change->target.id);
+    int tolerance = best_case_tolerance(&cluster, change->target.zone);
+    return tolerance >= change->zone_tolerance || tolerance >= best_case_tolerance(&cluster, zone);
 }
 
 static bool is_pause(enum sr_rule_action action)
@@ -180,17 +180,17 @@ static bool is_growth(enum sr_rule_action action)
     return action == SR_ACTION_PROMOTE || action == SR_ACTION_ADD;
 }
 
-static bool keeps_zones(const struct question *question, const struct cluster *cluster)
+static bool keeps_zones(const struct change *change, const struct cluster *cluster)
 {
-    if (is_pause(question->action)) {
-        return drain_keeps_zones(question, *cluster);
+    if (is_pause(change->action)) {
+        return drain_keeps_zones(change, *cluster);
     }
-    if (is_growth(question->action)) {
-        return growth_keeps_zones(question, *cluster);
+    if (is_growth(change->action)) {
+        return growth_keeps_zones(change, *cluster);
     }
-    struct cluster next = after(question, *cluster);
-    int then = survivable(&next);
-    return then >= survivable(cluster) || then >= question->zones_min;
+    struct cluster next = apply_change(change, *cluster);
+    int tolerance = survivable(&next);
+    return tolerance >= survivable(cluster) || tolerance >= change->zone_tolerance;
 }
 
 /* ---- The sentence ---- */
@@ -201,13 +201,13 @@ static const char *label(const struct sr_zone_member *member)
 }
 
 /* The voters other than the target that are not healthy, as "n2 and n3". False: there are none. */
-static bool list_unhealthy(const struct question *question, char *out, size_t size)
+static bool list_unhealthy(const struct change *change, char *out, size_t size)
 {
     size_t used = 0;
     out[0] = 0;
-    for (size_t i = 0; i < question->before.count && used < size; i++) {
-        const struct sr_zone_member *member = &question->before.members[i];
-        if (member->voter && !member->healthy && member->id != question->target.id) {
+    for (size_t i = 0; i < change->before.count && used < size; i++) {
+        const struct sr_zone_member *member = &change->before.members[i];
+        if (member->voter && !member->healthy && member->id != change->target.id) {
             used += (size_t)snprintf(out + used, size - used, "%s%s", used == 0 ? "" : " and ",
                                      label(member));
         }
@@ -216,57 +216,57 @@ static bool list_unhealthy(const struct question *question, char *out, size_t si
 }
 
 /* Whether the change is safe if the cluster is @cluster instead of what it is now. */
-static bool is_safe(const struct question *question, const struct cluster *cluster)
+static bool is_safe(const struct change *change, const struct cluster *cluster)
 {
-    struct cluster next = after(question, *cluster);
-    int demand = survivable(&question->before);
-    if (question->action == SR_ACTION_DRAIN) {
-        return keeps_quorum(question, cluster) && drain_keeps_zones(question, *cluster);
+    struct cluster next = apply_change(change, *cluster);
+    int required = survivable(&change->before);
+    if (change->action == SR_ACTION_DRAIN) {
+        return keeps_quorum(change, cluster) && drain_keeps_zones(change, *cluster);
     }
-    demand = demand < question->zones_min ? demand : question->zones_min;
-    return survivable(&next) >= demand;
+    required = required < change->zone_tolerance ? required : change->zone_tolerance;
+    return survivable(&next) >= required;
 }
 
-static bool is_safe_with_all_healthy(const struct question *question)
+static bool is_safe_with_all_healthy(const struct change *change)
 {
-    struct cluster cluster = question->before;
+    struct cluster cluster = change->before;
     for (size_t i = 0; i < cluster.count; i++) {
-        if (cluster.members[i].id != question->target.id) {
+        if (cluster.members[i].id != change->target.id) {
             cluster.members[i].healthy = true;
         }
     }
-    return keeps_quorum(question, &cluster) && keeps_zones(question, &cluster);
+    return keeps_quorum(change, &cluster) && keeps_zones(change, &cluster);
 }
 
 /* A zone where one more voter makes the change safe. The target's own zone is tried first. "": a
  * zone that has no member yet. NULL: there is none. */
-static const char *zone_that_helps(const struct question *question)
+static const char *find_safe_zone(const struct change *change)
 {
-    for (size_t i = 0; i <= question->before.count + 1; i++) {
-        const char *zone = i == 0                        ? question->target.zone
-                           : i <= question->before.count ? question->before.members[i - 1].zone
+    for (size_t i = 0; i <= change->before.count + 1; i++) {
+        const char *zone = i == 0                        ? change->target.zone
+                           : i <= change->before.count ? change->before.members[i - 1].zone
                                                          : "\1";
-        struct cluster more = question->before;
+        struct cluster more = change->before;
         if (zone[0] == 0) {
             continue;
         }
         add_voter(&more, zone);
-        if (is_safe(question, &more)) {
+        if (is_safe(change, &more)) {
             return zone[0] == '\1' ? "" : zone;
         }
     }
     return NULL;
 }
 
-static void advise(const struct question *question, char *out, size_t size)
+static void format_hint(const struct change *change, char *out, size_t size)
 {
     char names[192];
     const char *zone = NULL;
-    if (list_unhealthy(question, names, sizeof(names)) && is_safe_with_all_healthy(question)) {
+    if (list_unhealthy(change, names, sizeof(names)) && is_safe_with_all_healthy(change)) {
         (void)snprintf(out, size, "bring %s back first", names);
-    } else if (is_growth(question->action)) {
-        (void)snprintf(out, size, "put it in zone %s", best_zone(question, question->before));
-    } else if ((zone = zone_that_helps(question)) == NULL) {
+    } else if (is_growth(change->action)) {
+        (void)snprintf(out, size, "put it in zone %s", best_zone(change, change->before));
+    } else if ((zone = find_safe_zone(change)) == NULL) {
         (void)snprintf(out, size, "add voters in other zones first");
     } else if (zone[0] == 0) {
         (void)snprintf(out, size, "add a voter in a zone that has none first");
@@ -275,52 +275,52 @@ static void advise(const struct question *question, char *out, size_t size)
     }
 }
 
-static void describe(const struct question *question, enum sr_rule rule, char *out)
+static void describe(const struct change *change, enum sr_rule rule, char *out)
 {
-    static const char *const doing[] = {"removing", "draining", "promoting", "adding", "moving"};
-    struct cluster next = after(question, question->before);
-    char advice[256];
+    static const char *const verbs[] = {"removing", "draining", "promoting", "adding", "moving"};
+    struct cluster next = apply_change(change, change->before);
+    char hint[256];
     size_t voters = count_voters(&next);
     size_t healthy = 0;
     for (size_t i = 0; i < next.count; i++) {
         healthy += next.members[i].voter && next.members[i].healthy;
     }
-    advise(question, advice, sizeof(advice));
+    format_hint(change, hint, sizeof(hint));
     if (rule == SR_RULE_QUORUM) {
         (void)snprintf(out, SR_RULE_TEXT_MAX,
                        "%s %s would leave %zu of %zu voters working, which is no majority: %s",
-                       doing[question->action], label(&question->target), healthy, voters, advice);
-    } else if (is_pause(question->action)) {
+                       verbs[change->action], label(&change->target), healthy, voters, hint);
+    } else if (is_pause(change->action)) {
         (void)snprintf(out, SR_RULE_TEXT_MAX,
                        "%s %s would leave zone %s and another one short of voters at the same "
                        "time: %s",
-                       doing[question->action], label(&question->target), question->target.zone,
-                       advice);
+                       verbs[change->action], label(&change->target), change->target.zone,
+                       hint);
     } else {
-        int then = is_growth(question->action)
+        int tolerance = is_growth(change->action)
                        ? sr_zones_survivable_at_best(next.members, next.count)
                        : survivable(&next);
         (void)snprintf(out, SR_RULE_TEXT_MAX,
                        "%s %s would leave %zu voters so spread that the loss of %d zone%s is "
                        "fatal: %s",
-                       doing[question->action], label(&question->target), voters, then + 1,
-                       then == 0 ? "" : "s", advice);
+                       verbs[change->action], label(&change->target), voters, tolerance + 1,
+                       tolerance == 0 ? "" : "s", hint);
     }
 }
 
-enum sr_rule sr_rules_judge(const struct sr_zone_member *members, size_t count,
+enum sr_rule sr_rules_validate(const struct sr_zone_member *members, size_t count,
                             enum sr_rule_action action, uint64_t target, const char *target_zone,
-                            int zones_min, char ret_text[SR_RULE_TEXT_MAX])
+                            int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX])
 {
-    struct question question = {.action = action, .zones_min = zones_min < 1 ? 1 : zones_min};
+    struct change change = {.action = action, .zone_tolerance = zone_tolerance < 1 ? 1 : zone_tolerance};
     sr_check(count <= SR_MEMBERS_MAX);
-    memcpy(question.before.members, members, count * sizeof(*members));
-    question.before.count = count;
-    const struct sr_zone_member *known = find_member(&question.before, target);
+    memcpy(change.before.members, members, count * sizeof(*members));
+    change.before.count = count;
+    const struct sr_zone_member *known = find_member(&change.before, target);
     if (known != NULL) {
-        question.target = *known;
+        change.target = *known;
     } else {
-        question.target = (struct sr_zone_member){.id = target, .name = "", .zone = target_zone};
+        change.target = (struct sr_zone_member){.id = target, .name = "", .zone = target_zone};
     }
     sr_check((action == SR_ACTION_ADD) == (known == NULL));
     /* A member without a vote may always go. */
@@ -328,13 +328,13 @@ enum sr_rule sr_rules_judge(const struct sr_zone_member *members, size_t count,
         return SR_RULE_NONE;
     }
     enum sr_rule rule = SR_RULE_NONE;
-    if (!keeps_quorum(&question, &question.before)) {
+    if (!keeps_quorum(&change, &change.before)) {
         rule = SR_RULE_QUORUM;
-    } else if (!keeps_zones(&question, &question.before)) {
+    } else if (!keeps_zones(&change, &change.before)) {
         rule = SR_RULE_ZONES;
     }
     if (rule != SR_RULE_NONE) {
-        describe(&question, rule, ret_text);
+        describe(&change, rule, ret_text);
     }
     return rule;
 }

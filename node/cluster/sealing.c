@@ -63,13 +63,13 @@ static void create_catalog(const struct sr_controller_env *env)
 /* Whether libraft's configuration is without all removed members. Until then they still get entries
  * of the log, and would see a new secret. */
 static bool are_removals_committed(const struct sr_controller_env *env,
-                             const Strongroom__Membership *record)
+                             const Strongroom__Membership *membership)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = 0;
     size_t count = env->progress(env->arg, progress, &age_ms);
     for (size_t i = 0; i < count; i++) {
-        if (progress[i].role != SR_ROLE_NONE && sr_cluster_has_removed(record, progress[i].id)) {
+        if (progress[i].role != SR_ROLE_NONE && sr_cluster_has_removed(membership, progress[i].id)) {
             return false;
         }
     }
@@ -77,10 +77,10 @@ static bool are_removals_committed(const struct sr_controller_env *env,
 }
 
 /* The id that was removed last, if the secret is older than that removal; 0: the secret is good. */
-static uint64_t removal_needing_rotation(struct sr_store *store, const Strongroom__Membership *record)
+static uint64_t removal_needing_rotation(struct sr_store *store, const Strongroom__Membership *membership)
 {
     Strongroom__BackupCatalog *catalog = NULL;
-    uint64_t last = record->n_removed == 0 ? 0 : record->removed[record->n_removed - 1];
+    uint64_t last = membership->n_removed == 0 ? 0 : membership->removed[membership->n_removed - 1];
     if (last == 0 || sr_store_catalog(store, &catalog, NULL) != SR_OK) {
         return 0;
     }
@@ -132,33 +132,33 @@ static void rotate_secret(const struct sr_controller_options *options, uint64_t 
 /* ---- Both ---- */
 
 void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_controller_options *options,
-                     bool leads, unsigned level, const Strongroom__Membership *record)
+                     bool is_leader, unsigned feature_level, const Strongroom__Membership *membership)
 {
     const struct sr_controller_env *env = &options->env;
     uint64_t now_ms = env->now_ms(env->arg);
-    if (record->epoch == 0 || now_ms < state->retry_after_ms || level < SR_FEATURE_LEVEL_BACKUP) {
+    if (membership->epoch == 0 || now_ms < state->retry_after_ms || feature_level < SR_FEATURE_LEVEL_BACKUP) {
         return;
     }
     if (sr_store_catalog_epoch(options->store) == 0) {
         /* The leader goes first, but its configuration may have no backups. */
         state->missing_since_ms = state->missing_since_ms == 0 ? now_ms : state->missing_since_ms;
-        bool signs_audit = leads && sr_store_audit_epoch(options->store) > 0;
+        bool signs_audit = is_leader && sr_store_audit_epoch(options->store) > 0;
         if ((options->backup || signs_audit) &&
-            (leads || now_ms - state->missing_since_ms >= LEADER_FIRST_MS)) {
+            (is_leader || now_ms - state->missing_since_ms >= LEADER_FIRST_MS)) {
             create_catalog(env);
             state->retry_after_ms = now_ms + RETRY_MS;
         }
         return;
     }
-    if (!leads || level < SR_FEATURE_LEVEL_TRUST || state->checked_epoch == record->epoch ||
-        !are_removals_committed(env, record)) {
+    if (!is_leader || feature_level < SR_FEATURE_LEVEL_TRUST || state->checked_epoch == membership->epoch ||
+        !are_removals_committed(env, membership)) {
         return;
     }
-    uint64_t removed = removal_needing_rotation(options->store, record);
+    uint64_t removed = removal_needing_rotation(options->store, membership);
     if (removed != 0) {
         rotate_secret(options, removed);
         state->retry_after_ms = now_ms + RETRY_MS;
     } else {
-        state->checked_epoch = record->epoch;
+        state->checked_epoch = membership->epoch;
     }
 }

@@ -18,63 +18,63 @@ struct zone {
     int healthy;
 };
 
-struct census {
+struct tally {
     struct zone zones[ZONES_MAX];
     size_t zone_count;
     int voters;
     int healthy;
 };
 
-static struct zone *find_zone(struct census *census, const char *name)
+static struct zone *find_zone(struct tally *tally, const char *name)
 {
-    for (size_t i = 0; i < census->zone_count; i++) {
-        if (strcmp(census->zones[i].name, name) == 0) {
-            return &census->zones[i];
+    for (size_t i = 0; i < tally->zone_count; i++) {
+        if (strcmp(tally->zones[i].name, name) == 0) {
+            return &tally->zones[i];
         }
     }
-    sr_check(census->zone_count < ZONES_MAX);
-    census->zones[census->zone_count] = (struct zone){.name = name};
-    return &census->zones[census->zone_count++];
+    sr_check(tally->zone_count < ZONES_MAX);
+    tally->zones[tally->zone_count] = (struct zone){.name = name};
+    return &tally->zones[tally->zone_count++];
 }
 
-static struct census count_voters(const struct sr_zone_member *members, size_t count, bool at_best)
+static struct tally count_voters(const struct sr_zone_member *members, size_t count, bool at_best)
 {
-    struct census census = {0};
+    struct tally tally = {0};
     for (size_t i = 0; i < count; i++) {
         if (!members[i].voter) {
             continue;
         }
-        census.voters++;
+        tally.voters++;
         if (members[i].healthy || at_best) {
-            census.healthy++;
-            find_zone(&census, members[i].zone)->healthy++;
+            tally.healthy++;
+            find_zone(&tally, members[i].zone)->healthy++;
         }
     }
-    return census;
+    return tally;
 }
 
 /* Take away the zone with the most healthy voters. Returns how many it had. */
-static int lose_largest(struct census *census)
+static int remove_largest_zone(struct tally *tally)
 {
-    struct zone *largest = &census->zones[0];
-    for (size_t i = 1; i < census->zone_count; i++) {
-        if (census->zones[i].healthy > largest->healthy) {
-            largest = &census->zones[i];
+    struct zone *largest = &tally->zones[0];
+    for (size_t i = 1; i < tally->zone_count; i++) {
+        if (tally->zones[i].healthy > largest->healthy) {
+            largest = &tally->zones[i];
         }
     }
     int lost = largest->healthy;
-    *largest = census->zones[--census->zone_count];
+    *largest = tally->zones[--tally->zone_count];
     return lost;
 }
 
-static int survivable(struct census census)
+static int survivable(struct tally tally)
 {
-    int quorum = census.voters / 2 + 1;
-    int healthy = census.healthy;
+    int quorum = tally.voters / 2 + 1;
+    int healthy = tally.healthy;
     int lost_zones = -1;
     while (healthy >= quorum) {
         lost_zones++;
-        healthy -= lose_largest(&census); /* a healthy voter is in one of them */
+        healthy -= remove_largest_zone(&tally); /* a healthy voter is in one of them */
     }
     return lost_zones;
 }

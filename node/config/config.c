@@ -140,7 +140,7 @@ void sr_config_set_members(struct sr_config *config, struct sr_config_member *me
     sr_check(sr_config_self(config)->name == own_name);
 }
 
-unsigned sr_config_client_loops(const struct sr_config *config, unsigned max)
+unsigned sr_config_client_threads(const struct sr_config *config, unsigned max)
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     unsigned count = config->client.loops != 0 ? config->client.loops : (unsigned)cores / 2;

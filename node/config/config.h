@@ -165,7 +165,7 @@ void sr_config_free(struct sr_config *config); /* NULL is fine */
 void sr_config_set_members(struct sr_config *config, struct sr_config_member *members,
                            unsigned count);
 /* How many client loops to run: client.loops, or one for two cores when that is 0; at most @max. */
-unsigned sr_config_client_loops(const struct sr_config *config, unsigned max);
+unsigned sr_config_client_threads(const struct sr_config *config, unsigned max);
 /* Where the master key comes from. The texts belong to @config. */
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config);
 /* This node's own entry. */

@@ -12,7 +12,7 @@
 #include "node/config/schema_internal.h"
 
 /* The beginnings of the names of all settings that node/reload.c brings to their users. */
-static const char *const live[] = {
+static const char *const reloadable[] = {
     "kek_",
     "keys.",
     "cluster.administrators",
@@ -38,7 +38,7 @@ static const char *const live[] = {
     "log.",
 };
 
-static bool begins_with(const char *text, const char *prefix)
+static bool has_prefix(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
@@ -53,16 +53,16 @@ bool sr_settings_have(const struct sr_settings *settings, const char *prefix)
 {
     bool found = false;
     for (size_t i = 0; !found && i < settings->count; i++) {
-        found = begins_with(settings->names[i], prefix);
+        found = has_prefix(settings->names[i], prefix);
     }
     return found;
 }
 
-static bool is_live(const char *name)
+static bool is_reloadable(const char *name)
 {
     bool found = false;
-    for (size_t i = 0; !found && i < COUNT(live); i++) {
-        found = begins_with(name, live[i]);
+    for (size_t i = 0; !found && i < COUNT(reloadable); i++) {
+        found = has_prefix(name, reloadable[i]);
     }
     return found;
 }
@@ -137,7 +137,7 @@ static void merge_section(const cyaml_schema_field_t *fields, const char *prefix
         char name[SR_SETTING_BYTES];
         sr_check(snprintf(name, sizeof(name), "%s%s%s", prefix, field->key, is_section ? "." : "") <
                  SR_SETTING_BYTES);
-        if (begins_with(name, "cluster.members") || begins_with(name, "cluster.join") ||
+        if (has_prefix(name, "cluster.members") || has_prefix(name, "cluster.join") ||
             is_same_field(field, old, fresh)) {
             continue; /* after its first start, a node knows the others from the cluster */
         }
@@ -145,9 +145,9 @@ static void merge_section(const cyaml_schema_field_t *fields, const char *prefix
             merge_section(value->mapping.fields, name, from, to,
                           out != NULL && is_inline ? out + at : NULL, changes);
         } else {
-            sr_settings_add(is_live(name) ? &changes->taken : &changes->need_restart, name);
+            sr_settings_add(is_reloadable(name) ? &changes->applied : &changes->need_restart, name);
         }
-        if (out != NULL && !is_inline && is_live(name)) {
+        if (out != NULL && !is_inline && is_reloadable(name)) {
             memcpy(out + at, fresh + at, size_of(value));
             memcpy(out + field->count_offset, fresh + field->count_offset, field->count_size);
         }
@@ -159,7 +159,7 @@ static void merge_self(struct sr_config_member *own, const struct sr_config_memb
 {
     if (strcmp(own->zone, fresh->zone) != 0) {
         own->zone = fresh->zone;
-        sr_settings_add(&changes->taken, "cluster.members.zone");
+        sr_settings_add(&changes->applied, "cluster.members.zone");
     }
     bool same = own->client_urls_count == fresh->client_urls_count;
     for (unsigned i = 0; same && i < own->client_urls_count; i++) {

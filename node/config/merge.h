@@ -17,7 +17,7 @@ struct sr_settings {
 };
 
 struct sr_config_changes {
-    struct sr_settings taken;
+    struct sr_settings applied;
     struct sr_settings need_restart;
 };
 

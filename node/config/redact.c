@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <yaml.h>
 
-static const char harmless[] =
+static const char allowlist[] =
     "@(*_ms|*_bytes|*_entries|*_revisions|*_max|*_min|*_days|*_per_second|*_file|*level|name|zone|"
     "data_dir|peer_address|client_urls|peers|preferred_zones|listen|certificate|ca|loops|format|"
     "openssl_only|"
@@ -30,7 +30,7 @@ static void redact_pair(yaml_document_t *document, const yaml_node_pair_t *pair)
     const yaml_node_t *key = yaml_document_get_node(document, pair->key);
     yaml_node_t *value = yaml_document_get_node(document, pair->value);
     if (key->type == YAML_SCALAR_NODE &&
-        fnmatch(harmless, (const char *)key->data.scalar.value, FNM_EXTMATCH) == 0) {
+        fnmatch(allowlist, (const char *)key->data.scalar.value, FNM_EXTMATCH) == 0) {
         return;
     }
     hide_scalar(value);

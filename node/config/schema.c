@@ -297,10 +297,10 @@ static void *allocate(void *arg, void *pointer, size_t size)
     return sr_realloc(pointer, size);
 }
 
-static cyaml_config_t settings(struct complaint *complaint)
+static cyaml_config_t settings(struct parse_error *parse_error)
 {
-    return (cyaml_config_t){.log_fn = sr_config_complaint_note,
-                            .log_ctx = complaint,
+    return (cyaml_config_t){.log_fn = sr_config_parse_error_log,
+                            .log_ctx = parse_error,
                             .log_level = CYAML_LOG_ERROR,
                             .mem_fn = allocate,
                             .flags = CYAML_CFG_NO_ALIAS};
@@ -309,13 +309,13 @@ static cyaml_config_t settings(struct complaint *complaint)
 int sr_config_schema_load(const struct sr_config_source *source, struct sr_config **ret,
                           struct sr_err *err)
 {
-    struct complaint complaint = {0};
-    cyaml_config_t config = settings(&complaint);
+    struct parse_error parse_error = {0};
+    cyaml_config_t config = settings(&parse_error);
     cyaml_data_t *data = NULL;
     cyaml_err_t code =
         cyaml_load_data(source->text.data, source->text.size, &config, &config_value, &data, NULL);
     if (code != CYAML_OK) {
-        return sr_config_complaint_explain(source, &complaint, code, err);
+        return sr_config_parse_error_explain(source, &parse_error, code, err);
     }
     *ret = data;
     return SR_OK;
@@ -323,8 +323,8 @@ int sr_config_schema_load(const struct sr_config_source *source, struct sr_confi
 
 void sr_config_schema_free(struct sr_config *config)
 {
-    struct complaint complaint = {0};
-    cyaml_config_t settings_used = settings(&complaint);
+    struct parse_error parse_error = {0};
+    cyaml_config_t settings_used = settings(&parse_error);
     cyaml_free(&settings_used, &config_value, config, 0);
 }
 

@@ -15,8 +15,8 @@
 
 #define TRACE_MAX 16
 
-struct complaint {
-    char sentence[256];
+struct parse_error {
+    char message[256];
     struct {
         char field[64]; /* "" for an entry of a list */
         unsigned index; /* from 0 */
@@ -28,10 +28,10 @@ struct complaint {
 
 /* libcyaml's log function. @arg is a struct complaint that began as zeros. */
 __attribute__((format(printf, 3, 0))) void
-sr_config_complaint_note(cyaml_log_t level, void *arg, const char *format, va_list arguments);
+sr_config_parse_error_log(cyaml_log_t level, void *arg, const char *format, va_list arguments);
 /* Put into @err why libcyaml refused @source with @code. Returns the status. */
-int sr_config_complaint_explain(const struct sr_config_source *source,
-                                const struct complaint *complaint, cyaml_err_t code,
+int sr_config_parse_error_explain(const struct sr_config_source *source,
+                                const struct parse_error *parse_error, cyaml_err_t code,
                                 struct sr_err *err);
 
 /* The fields of struct sr_config. */

@@ -24,7 +24,7 @@
 
 /* ---- Reading ---- */
 
-static int read_whole(int fd, struct sr_config_source *source, struct sr_err *err)
+static int read_all(int fd, struct sr_config_source *source, struct sr_err *err)
 {
     struct stat file;
     if (fstat(fd, &file) != 0) {
@@ -59,7 +59,7 @@ static int read_file(struct sr_config_source *source, struct sr_err *err)
     if (fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "%s", source->file);
     }
-    int status = read_whole(fd, source, err);
+    int status = read_all(fd, source, err);
     close(fd);
     return status;
 }
@@ -264,15 +264,15 @@ const struct sr_config_field *sr_config_source_find(const struct sr_config_sourc
 
 static unsigned line_of(const struct sr_config_source *source, const char *path)
 {
-    char around[SR_CONFIG_PATH_MAX];
-    snprintf(around, sizeof(around), "%s", path);
+    char parent[SR_CONFIG_PATH_MAX];
+    snprintf(parent, sizeof(parent), "%s", path);
     for (;;) {
-        const struct sr_config_field *field = sr_config_source_find(source, around);
+        const struct sr_config_field *field = sr_config_source_find(source, parent);
         if (field != NULL) {
             return field->line;
         }
-        char *dot = strrchr(around, '.');
-        char *bracket = strrchr(around, '[');
+        char *dot = strrchr(parent, '.');
+        char *bracket = strrchr(parent, '[');
         char *cut = dot > bracket ? dot : bracket;
         if (cut == NULL) {
             return 1;

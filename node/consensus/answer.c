@@ -54,7 +54,7 @@ void sr_origins_post_result(const struct sr_origins *origins, uint64_t origin, u
     result->sequence = sequence;
     result->error = error;
     result->index = index;
-    sr_mailbox_post_in_turn(mailbox, &result->msg);
+    sr_mailbox_post_deferred(mailbox, &result->msg);
 }
 
 void sr_origins_complete_read(const struct sr_origins *origins, struct sr_read *read,
@@ -69,7 +69,7 @@ void sr_origins_complete_read(const struct sr_origins *origins, struct sr_read *
         result->leases = read->leases;
         result->lease_count = read->lease_count;
         read->leases = NULL;
-        sr_mailbox_post_in_turn(mailbox, &result->msg);
+        sr_mailbox_post_deferred(mailbox, &result->msg);
     }
     sr_read_free(read);
 }

@@ -21,8 +21,8 @@
  * again as often. */
 #define FLUSH_IDLE_MS 1000
 /* Entries that wait to be looked at ahead, and the largest of them. */
-#define EXPECTED_MAX       4
-#define EXPECTED_BYTES_MAX ((size_t)256 * 1024)
+#define PREFETCH_MAX       4
+#define PREFETCH_BYTES_MAX ((size_t)256 * 1024)
 
 struct entry {
     struct sr_msg msg;
@@ -44,7 +44,7 @@ struct sr_applier {
     pthread_t storage_thread;
     pthread_t flush_thread;
     struct sr_mailbox entries;
-    struct sr_mailbox expected; /* not committed yet; it kicks `entries` */
+    struct sr_mailbox prefetch_queue; /* not committed yet; it kicks `entries` */
     struct sr_mailbox flush_wakeups;
     struct sr_mailbox flushed; /* kicks the storage thread while it waits for room */
     struct outbox outboxes[SR_ORIGINS_MAX];
@@ -80,7 +80,7 @@ static size_t origin_slot(const struct sr_origins *origins, uint64_t origin)
     return slot;
 }
 
-static bool wanted(void *arg, uint64_t origin)
+static bool is_local_origin(void *arg, uint64_t origin)
 {
     struct sr_applier *applier = arg;
     return origin_slot(applier->options.origins, origin) < applier->options.origins->count;
@@ -134,13 +134,13 @@ static int apply_entry(struct sr_applier *applier, const struct entry *entry, st
         sr_mailbox_wait(&applier->flushed, FLUSH_IDLE_MS);
         freeze(applier, false);
     }
-    struct sr_outcome_sink sink = {.wanted = wanted, .deliver = deliver, .arg = applier};
+    struct sr_outcome_sink sink = {.wanted = is_local_origin, .deliver = deliver, .arg = applier};
     struct sr_raftlog_entry as_logged = {
         .term = entry->term, .type = entry->type, .data = {entry->data, entry->size}};
-    const struct sr_counter *passed_over = &sr_store_metrics(store)->passed_over;
-    uint64_t before = sr_counter_read(passed_over);
+    const struct sr_counter *skipped = &sr_store_metrics(store)->apply_skipped;
+    uint64_t before = sr_counter_read(skipped);
     int status = sr_entry_apply(store, entry->index, &as_logged, &sink, err);
-    if (sr_counter_read(passed_over) != before) {
+    if (sr_counter_read(skipped) != before) {
         sr_log(SR_LOG_ERROR, "applier", "the log holds what is no command: it has no effect",
                "index=%llu", (unsigned long long)entry->index);
     }
@@ -170,17 +170,17 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
 }
 
 /* Committed entries go first. False: none was expected. */
-static bool look_ahead(struct sr_applier *applier)
+static bool prefetch(struct sr_applier *applier)
 {
     struct sr_store *store = applier->options.store;
-    struct sr_msg *list = sr_mailbox_take(&applier->expected);
+    struct sr_msg *list = sr_mailbox_take(&applier->prefetch_queue);
     bool any = list != NULL;
     while (list != NULL) {
         struct entry *entry = sr_container(list, struct entry, msg);
         list = list->next;
         if (sr_mailbox_count(&applier->entries) == 0 &&
             entry->index > sr_store_applied_index(store)) {
-            sr_store_look_ahead(store, entry->data, entry->size);
+            sr_store_prefetch(store, entry->data, entry->size);
         }
         sr_free(entry);
     }
@@ -201,7 +201,7 @@ static void *storage_main(void *arg)
             if (!atomic_load(&applier->failed)) {
                 applier->options.on_applied(applier->options.arg);
             }
-        } else if (!look_ahead(applier)) {
+        } else if (!prefetch(applier)) {
             if (stopping) {
                 return NULL;
             }
@@ -270,7 +270,7 @@ struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
     struct sr_applier *applier = sr_zalloc(sizeof(*applier));
     applier->options = *options;
     sr_mailbox_init(&applier->entries, SR_APPLY_ENTRIES_MAX, NULL, NULL);
-    sr_mailbox_init(&applier->expected, EXPECTED_MAX, wake_mailbox, &applier->entries);
+    sr_mailbox_init(&applier->prefetch_queue, PREFETCH_MAX, wake_mailbox, &applier->entries);
     sr_mailbox_init(&applier->flush_wakeups, 1, NULL, NULL);
     sr_mailbox_init(&applier->flushed, 1, NULL, NULL);
     sr_check(pthread_create(&applier->storage_thread, NULL, storage_main, applier) == 0);
@@ -305,7 +305,7 @@ void sr_applier_stop(struct sr_applier *applier)
     pthread_join(applier->flush_thread, NULL);
     flush_rest(applier);
     sr_mailbox_close(&applier->entries);
-    sr_mailbox_close(&applier->expected);
+    sr_mailbox_close(&applier->prefetch_queue);
     sr_mailbox_close(&applier->flush_wakeups);
     sr_mailbox_close(&applier->flushed);
     sr_free(applier);
@@ -322,11 +322,11 @@ static struct entry *entry_new(uint64_t index, const uint8_t *data, size_t size)
     return entry;
 }
 
-void sr_applier_expect(struct sr_applier *applier, uint64_t index, const uint8_t *data, size_t size)
+void sr_applier_prefetch(struct sr_applier *applier, uint64_t index, const uint8_t *data, size_t size)
 {
-    if (size <= EXPECTED_BYTES_MAX && sr_mailbox_count(&applier->expected) < EXPECTED_MAX &&
-        sr_store_wants_look_ahead(applier->options.store)) {
-        sr_mailbox_post_in_turn(&applier->expected, &entry_new(index, data, size)->msg);
+    if (size <= PREFETCH_BYTES_MAX && sr_mailbox_count(&applier->prefetch_queue) < PREFETCH_MAX &&
+        sr_store_wants_prefetch(applier->options.store)) {
+        sr_mailbox_post_deferred(&applier->prefetch_queue, &entry_new(index, data, size)->msg);
     }
 }
 
@@ -338,7 +338,7 @@ void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
     entry->type = type;
     atomic_fetch_add(&applier->backlog_entries, 1);
     atomic_fetch_add(&applier->backlog_bytes, size);
-    sr_mailbox_post_in_turn(&applier->entries, &entry->msg);
+    sr_mailbox_post_deferred(&applier->entries, &entry->msg);
 }
 
 void sr_applier_flush(struct sr_applier *applier, uint64_t index)

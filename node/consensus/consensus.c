@@ -48,7 +48,7 @@ static void on_link(void *arg, uint64_t member, bool up)
     struct sr_consensus *consensus = arg;
     sr_core_link(consensus->core, member, up);
     if (up) {
-        sr_consensus_record_denied(consensus, member, false);
+        sr_consensus_membership_denied(consensus, member, false);
         sr_consensus_membership_send(consensus, member);
     }
 }
@@ -62,7 +62,7 @@ static void on_bulk(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose 
 
 static void on_removed(void *arg, uint64_t member)
 {
-    sr_consensus_record_denied(arg, member, true);
+    sr_consensus_membership_denied(arg, member, true);
 }
 
 /* ---- start and stop ---- */
@@ -84,8 +84,8 @@ static int start_core(struct sr_consensus *consensus, const struct sr_consensus_
         .commit_delay_ms = options->commit_delay_ms,
         .log_state = options->log_state,
         .log_bytes = sr_raftlog_disk_bytes(options->log),
-        .log_keep_bytes = options->log_keep_bytes,
-        .log_keep_entries = options->log_keep_entries,
+        .log_retention_bytes = options->log_retention_bytes,
+        .log_retention_entries = options->log_retention_entries,
         .metrics = &consensus->metrics,
         .store = options->store,
         .env = sr_consensus_env(consensus),
@@ -97,7 +97,7 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
                       struct sr_err *err)
 {
     struct sr_peer_member members[SR_MEMBERS_MAX];
-    sr_consensus_record_init(consensus, options->members, options->member_count);
+    sr_consensus_membership_init(consensus, options->members, options->member_count);
     for (size_t i = 0; i < options->member_count; i++) {
         members[i] = (struct sr_peer_member){.id = options->members[i].id,
                                              .name = options->members[i].name,
@@ -123,8 +123,8 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
     };
     int status = sr_peers_open(&peers, &consensus->peers, err);
     if (status == SR_OK) {
-        sr_consensus_record_sync(consensus); /* the record may know better */
-        sr_consensus_record_complete(consensus);
+        sr_consensus_membership_sync(consensus); /* the record may know better */
+        sr_consensus_membership_complete(consensus);
     }
     return status;
 }
@@ -204,7 +204,7 @@ static void tear_down(struct sr_consensus *consensus)
     }
     sr_applier_stop(consensus->applier);
     sr_consensus_loop_close(consensus);
-    sr_consensus_record_close(consensus);
+    sr_consensus_membership_close(consensus);
     fail_remaining(consensus);
     sr_mailbox_close(&consensus->proposals);
     sr_mailbox_close(&consensus->reads);
@@ -292,24 +292,24 @@ void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member)
 
 /* Whether the loop waits for the disk, as it does when it votes. Meanwhile it does not hear who
  * leads. A loop that is only busy does not count. */
-static bool does_loop_hang(const struct sr_consensus *consensus)
+static bool is_loop_stalled(const struct sr_consensus *consensus)
 {
     uint64_t timeout_ms = 2 * consensus->options.election_timeout_ms + consensus->options.tick_ms;
-    return sr_raftlog_waits_ms(consensus->options.log) >= SR_DISK_STALL_TIMEOUT_MS &&
+    return sr_raftlog_stall_ms(consensus->options.log) >= SR_DISK_STALL_TIMEOUT_MS &&
            sr_clock_monotonic_ns() / 1000000u > atomic_load(&consensus->info_at_ms) + timeout_ms;
 }
 
 /* Whether a new write would wait in vain. No write is answered before our own log has it. If
  * earlier ones wait for too long already, the client should ask another node at once. */
-static bool is_write_in_vain(const struct sr_consensus *consensus)
+static bool is_write_stalled(const struct sr_consensus *consensus)
 {
-    return does_loop_hang(consensus) ||
-           sr_raftlog_waits_ms(consensus->options.log) >= SR_REQUEST_TIMEOUT_MS;
+    return is_loop_stalled(consensus) ||
+           sr_raftlog_stall_ms(consensus->options.log) >= SR_REQUEST_TIMEOUT_MS;
 }
 
 bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *proposal)
 {
-    if (is_write_in_vain(consensus)) {
+    if (is_write_stalled(consensus)) {
         sr_origins_post_result(consensus->options.origins, proposal->origin, proposal->sequence,
                           SR_API_NO_LEADER, 0);
         sr_proposal_free(proposal);
@@ -325,13 +325,13 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
         return false;
     }
     sr_gauge_add(&consensus->metrics.proposals_waiting, 1);
-    sr_mailbox_post_in_turn(&consensus->proposals, &proposal->msg);
+    sr_mailbox_post_deferred(&consensus->proposals, &proposal->msg);
     return true;
 }
 
 bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
 {
-    if (does_loop_hang(consensus)) {
+    if (is_loop_stalled(consensus)) {
         sr_origins_complete_read(consensus->options.origins, read, SR_API_NO_LEADER);
         return true;
     }
@@ -340,7 +340,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
         atomic_fetch_sub(&consensus->reads_waiting, 1);
         return false;
     }
-    sr_mailbox_post_in_turn(&consensus->reads, &read->msg);
+    sr_mailbox_post_deferred(&consensus->reads, &read->msg);
     return true;
 }
 
@@ -381,11 +381,11 @@ void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus
     if (applied > ret_info->applied_index && applied <= ret_info->commit_index) {
         ret_info->applied_index = applied;
     }
-    if (does_loop_hang(consensus)) {
+    if (is_loop_stalled(consensus)) {
         ret_info->leader = 0;
         ret_info->is_leader = false;
     }
-    ret_info->disk_waits_ms = sr_raftlog_waits_ms(consensus->options.log);
+    ret_info->disk_stall_ms = sr_raftlog_stall_ms(consensus->options.log);
 }
 
 const struct sr_consensus_metrics *sr_consensus_metrics(const struct sr_consensus *consensus)

@@ -61,8 +61,8 @@ struct sr_consensus_options {
     uint64_t incarnation;           /* of its data directory */
     uint64_t *initial_incarnations; /* as in struct sr_peers_options */
     size_t initial_incarnation_count;
-    uint64_t log_keep_bytes;   /* flushed log that is kept for lagging followers */
-    uint64_t log_keep_entries; /* but at most so many entries; 0: no bound */
+    uint64_t log_retention_bytes;   /* flushed log that is kept for lagging followers */
+    uint64_t log_retention_entries; /* but at most so many entries; 0: no bound */
     /* The node must stop, and @err says why. Called once, on any thread. SR_REMOVED: the cluster
      * has removed this node for good. */
     void (*on_failure)(void *arg, const struct sr_err *err);
@@ -101,7 +101,7 @@ void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index);
  * held: for a member that fetches a snapshot, or by sr_consensus_hold. A member that is down and
  * lacks these entries will need a snapshot. Returns whether they are forgotten: ask until they are,
  * and again after a start. Needs feature level 2. Does not block. Any thread. */
-bool sr_consensus_forget(struct sr_consensus *consensus, uint64_t index);
+bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index);
 /* From the next tick on, keep the entries from @index on on disk. 0: no longer. There is one such
  * hold. Any thread. */
 void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index);
@@ -146,7 +146,7 @@ void sr_consensus_report_hash(struct sr_consensus *consensus, uint64_t index, in
 /* The newest report of each member that this node received while it led. Returns how many there
  * are. Any thread. */
 size_t sr_consensus_hash_reports(const struct sr_consensus *consensus,
-                                 struct sr_replica_report out[SR_MEMBERS_MAX]);
+                                 struct sr_hash_report out[SR_MEMBERS_MAX]);
 
 const struct sr_consensus_metrics *sr_consensus_metrics(const struct sr_consensus *consensus);
 const struct sr_peers *sr_consensus_peers(const struct sr_consensus *consensus);

@@ -80,7 +80,7 @@ static void env_log_submit(void *arg, struct sr_core_op *op)
     sr_writer_op(consensus->writer, op);
     for (unsigned i = 0; op->kind == SR_CORE_APPEND && i < op->count; i++) {
         if (op->entries[i].type == RAFT_COMMAND) {
-            sr_applier_expect(consensus->applier, op->index + i, op->entries[i].buf.base,
+            sr_applier_prefetch(consensus->applier, op->index + i, op->entries[i].buf.base,
                               op->entries[i].buf.len);
         }
     }

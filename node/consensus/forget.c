@@ -16,34 +16,34 @@
 #define LAG_TIMEOUT_MS    10000
 #define ENTRY_PAUSE_MS 300
 
-bool sr_consensus_forget(struct sr_consensus *consensus, uint64_t index)
+bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index)
 {
-    struct sr_consensus_forgetting *forgetting = &consensus->forgetting;
+    struct sr_consensus_truncation *truncation = &consensus->truncation;
     if (index < consensus->options.log_state.first_index) {
-        uint64_t hold = atomic_load(&forgetting->hold);
+        uint64_t hold = atomic_load(&truncation->hold);
         return hold == 0 || hold > index; /* or its holder may still have them */
     }
     uint64_t wanted = 0;
-    while (wanted < index && !atomic_compare_exchange_weak(&forgetting->wanted, &wanted, index)) {
+    while (wanted < index && !atomic_compare_exchange_weak(&truncation->wanted, &wanted, index)) {
         /* it only grows */
     }
-    return atomic_load(&forgetting->done) >= index;
+    return atomic_load(&truncation->done) >= index;
 }
 
 void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index)
 {
-    atomic_store(&consensus->forgetting.hold, index);
+    atomic_store(&consensus->truncation.hold, index);
 }
 
 /* The pauses grow while it does not help, as on a full disk. Nobody waits for the answer. */
 static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
 {
-    struct sr_consensus_forgetting *forgetting = &consensus->forgetting;
-    if (now_ms < forgetting->entry_after_ms) {
+    struct sr_consensus_truncation *truncation = &consensus->truncation;
+    if (now_ms < truncation->entry_after_ms) {
         return;
     }
-    forgetting->entry_after_ms =
-        now_ms + (now_ms - forgetting->since_ms < LAG_TIMEOUT_MS ? ENTRY_PAUSE_MS : LAG_TIMEOUT_MS);
+    truncation->entry_after_ms =
+        now_ms + (now_ms - truncation->since_ms < LAG_TIMEOUT_MS ? ENTRY_PAUSE_MS : LAG_TIMEOUT_MS);
     Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
@@ -73,29 +73,29 @@ static bool is_needed(const struct sr_consensus *consensus, uint64_t index)
     return false;
 }
 
-void sr_consensus_forget_tick(struct sr_consensus *consensus)
+void sr_consensus_truncate_tick(struct sr_consensus *consensus)
 {
-    struct sr_consensus_forgetting *forgetting = &consensus->forgetting;
+    struct sr_consensus_truncation *truncation = &consensus->truncation;
     uint64_t now_ms = sr_clock_monotonic_ns() / 1000000u;
-    uint64_t done = atomic_load(&forgetting->done);
-    sr_core_hold(consensus->core, atomic_load(&forgetting->hold));
-    if (forgetting->index <= done) {
-        forgetting->index = atomic_load(&forgetting->wanted);
-        forgetting->since_ms = forgetting->entry_after_ms = now_ms;
+    uint64_t done = atomic_load(&truncation->done);
+    sr_core_hold(consensus->core, atomic_load(&truncation->hold));
+    if (truncation->index <= done) {
+        truncation->index = atomic_load(&truncation->wanted);
+        truncation->since_ms = truncation->entry_after_ms = now_ms;
     }
-    if (forgetting->index <= done || forgetting->index > consensus->info.applied_index) {
+    if (truncation->index <= done || truncation->index > consensus->info.applied_index) {
         return;
     }
-    uint64_t last = sr_raftlog_cut(consensus->options.log, forgetting->index);
-    enum sr_forgetting state = SR_FORGET_WAITS;
+    uint64_t last = sr_raftlog_cut(consensus->options.log, truncation->index);
+    enum sr_truncate_status state = SR_TRUNCATE_PENDING;
     if (last == 0 || consensus->info.last_index <= last) {
-        state = SR_FORGET_NEEDS_ENTRY;
-    } else if (!is_needed(consensus, last) || now_ms - forgetting->since_ms > LAG_TIMEOUT_MS) {
-        state = sr_core_forget(consensus->core, last);
+        state = SR_TRUNCATE_NEEDS_ENTRY;
+    } else if (!is_needed(consensus, last) || now_ms - truncation->since_ms > LAG_TIMEOUT_MS) {
+        state = sr_core_truncate_log(consensus->core, last);
     }
-    if (state == SR_FORGET_NEEDS_ENTRY) {
+    if (state == SR_TRUNCATE_NEEDS_ENTRY) {
         propose_entry(consensus, now_ms);
-    } else if (state == SR_FORGET_DONE) {
-        atomic_store(&forgetting->done, last);
+    } else if (state == SR_TRUNCATE_DONE) {
+        atomic_store(&truncation->done, last);
     }
 }

@@ -8,7 +8,7 @@
 #include "node/consensus/loop.h"
 
 /* Keep the newest report of each member. A new member replaces the oldest report. */
-static void store_report(struct sr_consensus *consensus, const struct sr_replica_report *report)
+static void store_report(struct sr_consensus *consensus, const struct sr_hash_report *report)
 {
     struct sr_consensus_hashes *hashes = &consensus->hashes;
     size_t at = 0;
@@ -30,7 +30,7 @@ static void store_report(struct sr_consensus *consensus, const struct sr_replica
 void sr_consensus_hashes_received(struct sr_consensus *consensus, uint64_t member,
                                   const Strongroom__HashReport *message)
 {
-    struct sr_replica_report report = {
+    struct sr_hash_report report = {
         .member = member, .index = message->index, .revision = message->revision};
     if (message->hash.len == sizeof(report.hash)) {
         memcpy(report.hash, message->hash.data, sizeof(report.hash));
@@ -45,9 +45,9 @@ void sr_consensus_hashes_send(struct sr_consensus *consensus)
     Strongroom__HashReport message = STRONGROOM__HASH_REPORT__INIT;
     struct sr_consensus_info info;
     pthread_mutex_lock(consensus->info_mutex);
-    struct sr_replica_report report = hashes->own;
-    bool wanted = hashes->own_waits;
-    hashes->own_waits = false;
+    struct sr_hash_report report = hashes->own;
+    bool wanted = hashes->own_pending;
+    hashes->own_pending = false;
     pthread_mutex_unlock(consensus->info_mutex);
     if (!wanted) {
         return;
@@ -70,18 +70,18 @@ void sr_consensus_hashes_send(struct sr_consensus *consensus)
 void sr_consensus_report_hash(struct sr_consensus *consensus, uint64_t index, int64_t revision,
                               const uint8_t hash[32])
 {
-    struct sr_replica_report *own = &consensus->hashes.own;
+    struct sr_hash_report *own = &consensus->hashes.own;
     pthread_mutex_lock(consensus->info_mutex);
-    *own = (struct sr_replica_report){
+    *own = (struct sr_hash_report){
         .member = consensus->options.self, .index = index, .revision = revision};
     memcpy(own->hash, hash, sizeof(own->hash));
-    consensus->hashes.own_waits = true;
+    consensus->hashes.own_pending = true;
     pthread_mutex_unlock(consensus->info_mutex);
     sr_consensus_wake(consensus);
 }
 
 size_t sr_consensus_hash_reports(const struct sr_consensus *consensus,
-                                 struct sr_replica_report out[SR_MEMBERS_MAX])
+                                 struct sr_hash_report out[SR_MEMBERS_MAX])
 {
     pthread_mutex_lock(consensus->info_mutex);
     size_t count = consensus->hashes.count;

@@ -9,13 +9,13 @@
 #include "node/consensus/loop.h"
 #include "proto/member.h"
 
-void sr_consensus_link_forget(struct sr_consensus_link *link)
+void sr_consensus_link_close(struct sr_consensus_link *link)
 {
     sr_free(link->name);
     sr_free(link->address);
 }
 
-void sr_consensus_links_add(struct sr_consensus_record *to, uint64_t id, const char *name,
+void sr_consensus_links_add(struct sr_consensus_membership *to, uint64_t id, const char *name,
                             const char *address)
 {
     sr_check(to->link_count < SR_PEERS_MAX);
@@ -23,32 +23,32 @@ void sr_consensus_links_add(struct sr_consensus_record *to, uint64_t id, const c
         .id = id, .name = sr_strdup(name), .address = sr_strdup(address)};
 }
 
-bool sr_consensus_links_has(const struct sr_consensus_record *record, uint64_t id)
+bool sr_consensus_links_has(const struct sr_consensus_membership *membership, uint64_t id)
 {
-    for (size_t i = 0; i < record->link_count; i++) {
-        if (record->links[i].id == id) {
+    for (size_t i = 0; i < membership->link_count; i++) {
+        if (membership->links[i].id == id) {
             return true;
         }
     }
     return false;
 }
 
-void sr_consensus_links_move(struct sr_consensus_record *record,
+void sr_consensus_links_move(struct sr_consensus_membership *membership,
                              const Strongroom__MemberInfo *member, uint64_t from)
 {
-    for (size_t i = 0; i < record->link_count; i++) {
-        struct sr_consensus_link *link = &record->links[i];
+    for (size_t i = 0; i < membership->link_count; i++) {
+        struct sr_consensus_link *link = &membership->links[i];
         if (link->id == member->id && (link->id == from || link->name[0] == 0)) {
             const char *name = link->name[0] == 0 ? member->name : link->name;
             struct sr_consensus_link old = *link;
             link->name = sr_strdup(name);
             link->address = sr_strdup(member->peer_address);
-            sr_consensus_link_forget(&old);
+            sr_consensus_link_close(&old);
         }
     }
 }
 
-struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_record *to,
+struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_membership *to,
                                                         const Strongroom__MemberInfo *member)
 {
     sr_consensus_links_add(to, member->id, member->name, member->peer_address);
@@ -58,23 +58,23 @@ struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_reco
 }
 
 /* Whether another member has its address now. Then @member cannot be there any more. */
-static bool is_displaced(const Strongroom__Membership *record,
+static bool is_address_reused(const Strongroom__Membership *membership,
                          const Strongroom__MemberInfo *member)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (strcmp(record->members[i]->peer_address, member->peer_address) == 0) {
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (strcmp(membership->members[i]->peer_address, member->peer_address) == 0) {
             return true;
         }
     }
     return false;
 }
 
-void sr_consensus_links_add_leaving(struct sr_consensus_record *to,
+void sr_consensus_links_add_leaving(struct sr_consensus_membership *to,
                                     const Strongroom__Membership *from, bool is_learned)
 {
     for (size_t i = from->n_leaving; i > 0 && to->link_count < SR_PEERS_MAX; i--) {
         const Strongroom__MemberInfo *member = from->leaving[i - 1];
-        if (!sr_consensus_links_has(to, member->id) && !is_displaced(from, member) &&
+        if (!sr_consensus_links_has(to, member->id) && !is_address_reused(from, member) &&
             (!is_learned || sr_is_member(member, false))) {
             struct sr_consensus_link *link = sr_consensus_links_add_member(to, member);
             link->is_learned = is_learned;

@@ -49,7 +49,7 @@ static void take_done(struct sr_consensus *consensus)
 static void take_applied(struct sr_consensus *consensus)
 {
     uint64_t applied = sr_store_applied_index(consensus->options.store);
-    sr_consensus_record_sync(consensus); /* at least as of there */
+    sr_consensus_membership_sync(consensus); /* at least as of there */
     sr_core_applied(consensus->core, applied);
 }
 
@@ -90,10 +90,10 @@ static void take_snapshot_progress(struct sr_consensus *consensus)
 static void on_tick(uv_timer_t *tick)
 {
     struct sr_consensus *consensus = tick->data;
-    sr_pulse_beat();
+    sr_loop_heartbeat();
     sr_core_state_full(consensus->core, sr_applier_is_disk_full(consensus->applier));
     take_snapshot_progress(consensus);
-    sr_consensus_forget_tick(consensus);
+    sr_consensus_truncate_tick(consensus);
     sr_core_tick(consensus->core);
 }
 
@@ -128,12 +128,12 @@ static void stop_loop(void *arg)
 }
 
 /* Close all handles except the wake-up: other threads use it until they end. */
-static void close_most(struct sr_consensus *consensus)
+static void close_handles(struct sr_consensus *consensus)
 {
     struct sr_peers *peers = consensus->peers;
     close_handle((uv_handle_t *)&consensus->tick);
-    close_handle((uv_handle_t *)&consensus->gather);
-    close_handle((uv_handle_t *)&consensus->turn);
+    close_handle((uv_handle_t *)&consensus->group_commit);
+    close_handle((uv_handle_t *)&consensus->prepare);
     consensus->peers = NULL;
     if (peers == NULL) {
         stop_loop(consensus);
@@ -142,7 +142,7 @@ static void close_most(struct sr_consensus *consensus)
     }
 }
 
-static void on_gathered(uv_timer_t *timer)
+static void on_group_commit_timer(uv_timer_t *timer)
 {
     (void)timer;
 }
@@ -150,35 +150,35 @@ static void on_gathered(uv_timer_t *timer)
 /* While commands gather, the loop sleeps until all have come, or their time is up. */
 static void await_proposals(struct sr_consensus *consensus)
 {
-    size_t missing = sr_core_gathers(consensus->core);
-    sr_mailbox_await(&consensus->proposals, missing);
+    size_t missing = sr_core_group_missing(consensus->core);
+    sr_mailbox_set_wake_threshold(&consensus->proposals, missing);
     if (missing == 0) {
-        (void)uv_timer_stop(&consensus->gather);
+        (void)uv_timer_stop(&consensus->group_commit);
     } else {
-        unsigned ms = sr_core_gathers_ms(consensus->core);
-        sr_check(uv_timer_start(&consensus->gather, on_gathered, ms, 0) == 0);
+        unsigned ms = sr_core_group_wait_ms(consensus->core);
+        sr_check(uv_timer_start(&consensus->group_commit, on_group_commit_timer, ms, 0) == 0);
     }
 }
 
-static void on_turn(uv_prepare_t *turn)
+static void on_prepare(uv_prepare_t *prepare)
 {
-    struct sr_consensus *consensus = turn->data;
+    struct sr_consensus *consensus = prepare->data;
     if (atomic_load(&consensus->stopping)) {
-        sr_mailbox_work_in_turns(false);
-        close_most(consensus);
+        sr_mailbox_defer_wakeups(false);
+        close_handles(consensus);
         return;
     }
     if (atomic_load(&consensus->failed)) {
-        sr_mailbox_end_turn();
+        sr_mailbox_flush_wakeups();
         return;
     }
     take_applied(consensus);
     take_proposals(consensus);
-    sr_core_turn_end(consensus->core);
+    sr_core_step(consensus->core);
     await_proposals(consensus);
     sr_peers_flush(consensus->peers);
     publish_info(consensus);
-    sr_mailbox_end_turn(); /* last: followers have the longer way to their disks */
+    sr_mailbox_flush_wakeups(); /* last: followers have the longer way to their disks */
 }
 
 void sr_consensus_wake(void *arg)
@@ -209,10 +209,10 @@ int sr_consensus_loop_open(struct sr_consensus *consensus)
         return SR_LIMIT;
     }
     sr_check(uv_timer_init(&consensus->loop, &consensus->tick) == 0);
-    sr_check(uv_timer_init(&consensus->loop, &consensus->gather) == 0);
-    sr_check(uv_prepare_init(&consensus->loop, &consensus->turn) == 0);
+    sr_check(uv_timer_init(&consensus->loop, &consensus->group_commit) == 0);
+    sr_check(uv_prepare_init(&consensus->loop, &consensus->prepare) == 0);
     consensus->tick.data = consensus;
-    consensus->turn.data = consensus;
+    consensus->prepare.data = consensus;
     return SR_OK;
 }
 
@@ -220,10 +220,10 @@ static void run_loop(void *arg)
 {
     struct sr_consensus *consensus = arg;
     pthread_setname_np(pthread_self(), "sr-consensus");
-    sr_pulse_beat();
-    sr_mailbox_work_in_turns(true);
+    sr_loop_heartbeat();
+    sr_mailbox_defer_wakeups(true);
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
-    sr_pulse_end();
+    sr_loop_heartbeat_stop();
 }
 
 void sr_consensus_loop_run(struct sr_consensus *consensus)
@@ -231,7 +231,7 @@ void sr_consensus_loop_run(struct sr_consensus *consensus)
     unsigned tick_ms = consensus->options.tick_ms;
     publish_info(consensus); /* the services start from this node's role */
     sr_check(uv_timer_start(&consensus->tick, on_tick, tick_ms, tick_ms) == 0);
-    sr_check(uv_prepare_start(&consensus->turn, on_turn) == 0);
+    sr_check(uv_prepare_start(&consensus->prepare, on_prepare) == 0);
     sr_check(uv_thread_create(&consensus->thread, run_loop, consensus) == 0);
 }
 
@@ -245,7 +245,7 @@ void sr_consensus_loop_stop(struct sr_consensus *consensus)
 void sr_consensus_loop_close(struct sr_consensus *consensus)
 {
     if (!uv_is_closing((uv_handle_t *)&consensus->tick)) {
-        close_most(consensus); /* it never ran */
+        close_handles(consensus); /* it never ran */
         uv_run(&consensus->loop, UV_RUN_DEFAULT);
     }
     sr_wake_close(&consensus->wake);

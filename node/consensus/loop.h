@@ -22,16 +22,16 @@ struct sr_consensus_link {
     uint64_t incarnation; /* of its data directory; 0: not known */
     bool is_leaving;      /* not in the record, perhaps in libraft's configuration */
     bool is_learned;      /* only in a newer record, which another member has */
-    bool denies_us;       /* by its last word, we were removed */
+    bool reports_removed;       /* by its last word, we were removed */
 };
-struct sr_consensus_record {
+struct sr_consensus_membership {
     uint64_t epoch; /* of the cluster record that it follows; 0: it follows the options */
     struct sr_consensus_link links[SR_PEERS_MAX];
     size_t link_count;
     size_t leaving_count;
     uint64_t *removed;
     size_t removed_count;
-    size_t gone_count; /* how many of them, from the first, are refused for good */
+    size_t rejected_count; /* how many of them, from the first, are refused for good */
     bool is_self_removed;
     uint64_t learned_epoch; /* the newest record of others that had a member unknown to us */
 };
@@ -45,14 +45,14 @@ struct sr_consensus_snapshot {
 
 /* Reports of replica checks; see hashes.c. The info mutex guards them. */
 struct sr_consensus_hashes {
-    struct sr_replica_report reports[SR_MEMBERS_MAX];
+    struct sr_hash_report reports[SR_MEMBERS_MAX];
     size_t count;
-    struct sr_replica_report own; /* to be sent */
-    bool own_waits;
+    struct sr_hash_report own; /* to be sent */
+    bool own_pending;
 };
 
 /* See forget.c. What is not atomic belongs to the loop. */
-struct sr_consensus_forgetting {
+struct sr_consensus_truncation {
     _Atomic uint64_t wanted;
     _Atomic uint64_t done;
     _Atomic uint64_t hold;
@@ -68,15 +68,15 @@ struct sr_consensus {
     struct sr_peers *peers;
     struct sr_applier *applier;
     struct sr_writer *writer;
-    struct sr_consensus_record record;
-    struct sr_consensus_forgetting forgetting;
+    struct sr_consensus_membership membership;
+    struct sr_consensus_truncation truncation;
 
     uv_loop_t loop;
     uv_thread_t thread;
     struct sr_wake wake;
     uv_timer_t tick;
-    uv_timer_t gather; /* only there to cause a turn */
-    uv_prepare_t turn;
+    uv_timer_t group_commit; /* only there to cause a turn */
+    uv_prepare_t prepare;
 
     /* Into the loop. */
     struct sr_mailbox proposals;
@@ -112,44 +112,44 @@ struct sr_consensus {
 };
 
 /* links.c, on the loop or before it runs. Functions that add a link need room for one more. */
-void sr_consensus_link_forget(struct sr_consensus_link *link);
-bool sr_consensus_links_has(const struct sr_consensus_record *record, uint64_t id);
-void sr_consensus_links_add(struct sr_consensus_record *to, uint64_t id, const char *name,
+void sr_consensus_link_close(struct sr_consensus_link *link);
+bool sr_consensus_links_has(const struct sr_consensus_membership *membership, uint64_t id);
+void sr_consensus_links_add(struct sr_consensus_membership *to, uint64_t id, const char *name,
                             const char *address);
-struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_record *to,
+struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_membership *to,
                                                         const Strongroom__MemberInfo *member);
 /* Add the members that leave by @from, as far as there is room. @is_learned: @from is not our own
  * record, but another member's. */
-void sr_consensus_links_add_leaving(struct sr_consensus_record *to,
+void sr_consensus_links_add_leaving(struct sr_consensus_membership *to,
                                     const Strongroom__Membership *from, bool is_learned);
 /* The member @from says where @member is. This counts only if @from is @member itself, or if, as
  * far as we know, nobody has taken that place yet. */
-void sr_consensus_links_move(struct sr_consensus_record *record,
+void sr_consensus_links_move(struct sr_consensus_membership *membership,
                              const Strongroom__MemberInfo *member, uint64_t from);
 
 /* record.c, on the loop or before it runs: follow the record that the state has applied. */
-void sr_consensus_record_init(struct sr_consensus *consensus,
+void sr_consensus_membership_init(struct sr_consensus *consensus,
                               const struct sr_consensus_member *members, size_t count);
-void sr_consensus_record_sync(struct sr_consensus *consensus);
+void sr_consensus_membership_sync(struct sr_consensus *consensus);
 /* Tell @member the record as applied. */
 void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member);
 /* @member has told us its cluster record, @from. */
 void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
                                const Strongroom__Membership *from);
-/* @member says that we were removed (@denies_us), or accepts our links. */
-void sr_consensus_record_denied(struct sr_consensus *consensus, uint64_t member, bool denies_us);
-void sr_consensus_record_close(struct sr_consensus *consensus);
+/* @member says that we were removed (@reports_removed), or accepts our links. */
+void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member, bool reports_removed);
+void sr_consensus_membership_close(struct sr_consensus *consensus);
 /* At the start: find members that the record does not know yet. */
-void sr_consensus_record_complete(struct sr_consensus *consensus);
+void sr_consensus_membership_complete(struct sr_consensus *consensus);
 /* Our own log names @member. Link to it while it is in libraft's configuration. */
-void sr_consensus_record_learn(struct sr_consensus *consensus,
+void sr_consensus_membership_learn(struct sr_consensus *consensus,
                                const Strongroom__MemberInfo *member);
 
-/* unapplied.c: call sr_consensus_record_learn for each member in the log beyond the state. */
+/* unapplied.c: call sr_consensus_membership_learn for each member in the log beyond the state. */
 void sr_consensus_unapplied_read(struct sr_consensus *consensus);
 
 /* forget.c, on the loop */
-void sr_consensus_forget_tick(struct sr_consensus *consensus);
+void sr_consensus_truncate_tick(struct sr_consensus *consensus);
 
 /* hashes.c, on the loop */
 void sr_consensus_hashes_received(struct sr_consensus *consensus, uint64_t member,

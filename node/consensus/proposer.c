@@ -12,18 +12,18 @@
 #include "proto/level.h"
 
 struct sr_proposer {
-    pthread_mutex_t turn; /* held by who proposes; guards sequence */
+    pthread_mutex_t mutex; /* held by who proposes; guards sequence */
     struct sr_mailbox mailbox;
     uint64_t origin;
     uint64_t sequence;
     _Atomic(struct sr_consensus *) consensus; /* NULL: not started, or stopped */
-    atomic_uint level;                        /* the cluster's feature level */
+    atomic_uint feature_level;                        /* the cluster's feature level */
 };
 
 struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
 {
     struct sr_proposer *proposer = sr_zalloc(sizeof(*proposer));
-    pthread_mutex_init(&proposer->turn, NULL);
+    pthread_mutex_init(&proposer->mutex, NULL);
     sr_mailbox_init(&proposer->mailbox, 1, NULL, NULL); /* answers ignore this bound */
     proposer->origin = sr_origins_add(origins, &proposer->mailbox);
     return proposer;
@@ -45,7 +45,7 @@ void sr_proposer_free(struct sr_proposer *proposer)
     }
     free_results(sr_mailbox_take(&proposer->mailbox));
     sr_mailbox_close(&proposer->mailbox);
-    pthread_mutex_destroy(&proposer->turn);
+    pthread_mutex_destroy(&proposer->mutex);
     sr_free(proposer);
 }
 
@@ -59,12 +59,12 @@ void sr_proposer_stop(struct sr_proposer *proposer)
 {
     atomic_store(&proposer->consensus, NULL);
     sr_mailbox_wake(&proposer->mailbox);
-    pthread_mutex_lock(&proposer->turn); /* wait until nobody is proposing any more */
-    pthread_mutex_unlock(&proposer->turn);
+    pthread_mutex_lock(&proposer->mutex); /* wait until nobody is proposing any more */
+    pthread_mutex_unlock(&proposer->mutex);
 }
 
 /* protobuf-c has no const, but does not write when it packs. */
-static void *lend(const void *memory)
+static void *unconst(const void *memory)
 {
     union {
         const void *in;
@@ -74,12 +74,12 @@ static void *lend(const void *memory)
 }
 
 /* NULL: it is too large. */
-static struct sr_proposal *make(const struct sr_proposer *proposer, Strongroom__Command *command,
+static struct sr_proposal *make_proposal(const struct sr_proposer *proposer, Strongroom__Command *command,
                                 const char *actor)
 {
     command->origin = proposer->origin;
     command->sequence = proposer->sequence;
-    command->actor = lend(actor);
+    command->actor = unconst(actor);
     command->wall_ms = sr_clock_wall_ms();
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command->origin;
@@ -107,7 +107,7 @@ static bool take_result(struct sr_proposer *proposer, enum sr_api_error *ret_err
     return found;
 }
 
-static enum sr_api_error await(struct sr_proposer *proposer, unsigned timeout_ms)
+static enum sr_api_error await_result(struct sr_proposer *proposer, unsigned timeout_ms)
 {
     uint64_t deadline_ms = sr_clock_monotonic_ns() / 1000000 + timeout_ms;
     enum sr_api_error error = SR_API_TIMED_OUT;
@@ -129,21 +129,21 @@ static enum sr_api_error propose_command(struct sr_proposer *proposer, Strongroo
                                          const char *actor, unsigned timeout_ms)
 {
     enum sr_api_error error = SR_API_STOPPED;
-    pthread_mutex_lock(&proposer->turn);
+    pthread_mutex_lock(&proposer->mutex);
     struct sr_consensus *consensus = atomic_load(&proposer->consensus);
     if (consensus != NULL) {
         proposer->sequence++;
-        struct sr_proposal *proposal = make(proposer, command, actor);
+        struct sr_proposal *proposal = make_proposal(proposer, command, actor);
         if (proposal == NULL) {
             error = SR_API_REQUEST_TOO_LARGE;
         } else if (sr_consensus_propose(consensus, proposal)) {
-            error = await(proposer, timeout_ms);
+            error = await_result(proposer, timeout_ms);
         } else {
             sr_proposal_free(proposal);
             error = SR_API_TOO_MANY_REQUESTS;
         }
     }
-    pthread_mutex_unlock(&proposer->turn);
+    pthread_mutex_unlock(&proposer->mutex);
     return error;
 }
 
@@ -153,7 +153,7 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = lend(change);
+    command.cluster = unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -162,11 +162,11 @@ enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
                                       unsigned timeout_ms)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    if (atomic_load(&proposer->level) < SR_FEATURE_LEVEL_BACKUP) {
+    if (atomic_load(&proposer->feature_level) < SR_FEATURE_LEVEL_BACKUP) {
         return SR_API_BACKUP_LEVEL;
     }
     command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
-    command.backup = lend(change);
+    command.backup = unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -176,7 +176,7 @@ enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
-    command.erasure = lend(change);
+    command.erasure = unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -210,7 +210,7 @@ enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
-    command.audit = lend(change);
+    command.audit = unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -219,19 +219,19 @@ enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *op
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditEvent note = STRONGROOM__V1__AUDIT_EVENT__INIT;
-    unsigned level = atomic_load(&proposer->level);
-    if (level < SR_FEATURE_LEVEL_AUDIT) {
-        return level == 0 ? SR_API_CLUSTER_UNKNOWN : SR_API_NONE;
+    unsigned feature_level = atomic_load(&proposer->feature_level);
+    if (feature_level < SR_FEATURE_LEVEL_AUDIT) {
+        return feature_level == 0 ? SR_API_MEMBERSHIP_UNKNOWN : SR_API_NONE;
     }
-    note.operation = lend(operation);
-    note.outcome = lend("ok");
-    note.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, lend(detail)};
+    note.operation = unconst(operation);
+    note.outcome = unconst("ok");
+    note.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, unconst(detail)};
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
     change.event = &note;
     return sr_proposer_audit_change(proposer, &change, actor, timeout_ms);
 }
 
-void sr_proposer_set_level(struct sr_proposer *proposer, unsigned level)
+void sr_proposer_set_feature_level(struct sr_proposer *proposer, unsigned feature_level)
 {
-    atomic_store(&proposer->level, level);
+    atomic_store(&proposer->feature_level, feature_level);
 }

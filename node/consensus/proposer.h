@@ -54,11 +54,11 @@ enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
                                            const Strongroom__V1__AuditChange *change,
                                            const char *actor, unsigned timeout_ms);
 /* Put an event into the audit log: @operation as "node.unseal", and a @detail without secrets. NONE
- * also while the audit is off. CLUSTER_UNKNOWN: the feature level is not known yet. */
+ * also while the audit is off. MEMBERSHIP_UNKNOWN: the feature level is not known yet. */
 enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,
                                     const char *detail, const char *actor, unsigned timeout_ms);
 /* The controller says at which feature level the cluster acts. 0, as at first: not known. Any
  * thread. */
-void sr_proposer_set_level(struct sr_proposer *proposer, unsigned level);
+void sr_proposer_set_feature_level(struct sr_proposer *proposer, unsigned feature_level);
 
 #endif

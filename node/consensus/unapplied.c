@@ -18,17 +18,17 @@ static void learn(struct sr_consensus *consensus, const Strongroom__ClusterChang
     switch (change->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
         for (size_t i = 0; i < change->init->n_members; i++) {
-            sr_consensus_record_learn(consensus, change->init->members[i]);
+            sr_consensus_membership_learn(consensus, change->init->members[i]);
         }
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
-        sr_consensus_record_learn(consensus, change->add);
+        sr_consensus_membership_learn(consensus, change->add);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
-        sr_consensus_record_learn(consensus, change->claim);
+        sr_consensus_membership_learn(consensus, change->claim);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
-        sr_consensus_record_learn(consensus, change->publish);
+        sr_consensus_membership_learn(consensus, change->publish);
         break;
     default:
         break;

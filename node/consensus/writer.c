@@ -32,7 +32,7 @@ static void fail_writer(struct sr_writer *writer, const struct sr_err *err)
     }
 }
 
-static bool idle(struct sr_writer *writer)
+static bool is_stopped(struct sr_writer *writer)
 {
     return atomic_load(&writer->failed) || atomic_load(&writer->stop);
 }
@@ -65,7 +65,7 @@ static void write_group(struct sr_writer *writer, struct sr_msg *list)
         queue_op(writer->options.log, sr_container(msg, struct sr_core_op, msg));
     }
     int status = sr_raftlog_sync(writer->options.log, &err);
-    while (status == SR_NO_SPACE && !idle(writer)) {
+    while (status == SR_NO_SPACE && !is_stopped(writer)) {
         if (!full) {
             full = true;
             sr_log(SR_LOG_ERROR, "consensus", "the log waits for space", "reason=\"%s\"", err.text);
@@ -80,7 +80,7 @@ static void write_group(struct sr_writer *writer, struct sr_msg *list)
     }
     if (status == SR_OK) {
         sr_mailbox_post_list(writer->options.ops_done, list);
-    } else if (!idle(writer)) {
+    } else if (!is_stopped(writer)) {
         sr_err_prefix(&err, "write log");
         fail_writer(writer, &err);
     }
@@ -93,10 +93,10 @@ static void *writer_main(void *arg)
         struct sr_msg *list = sr_mailbox_take(&writer->ops);
         if (list == NULL) {
             sr_mailbox_wait(&writer->ops, -1);
-        } else if (!idle(writer)) {
+        } else if (!is_stopped(writer)) {
             write_group(writer, list);
             if (sr_raftlog_wants_prepare(writer->options.log) && !atomic_load(&writer->prepare)) {
-                sr_raftlog_hurry(writer->options.log, false);
+                sr_raftlog_set_urgent(writer->options.log, false);
                 atomic_store(&writer->prepare, true);
                 sr_mailbox_wake(&writer->tasks);
             }
@@ -112,7 +112,7 @@ static void do_tasks(struct sr_writer *writer, struct sr_msg *list)
     while (list != NULL) {
         struct sr_core_task *task = sr_container(list, struct sr_core_task, msg);
         list = list->next;
-        if (idle(writer)) {
+        if (is_stopped(writer)) {
             sr_core_task_free(task);
             continue;
         }
@@ -136,7 +136,7 @@ static void *worker_main(void *arg)
     struct sr_writer *writer = arg;
     while (!atomic_load(&writer->stop)) {
         struct sr_msg *list = sr_mailbox_take(&writer->tasks);
-        bool preparing = atomic_load(&writer->prepare) && !idle(writer);
+        bool preparing = atomic_load(&writer->prepare) && !is_stopped(writer);
         do_tasks(writer, list);
         if (preparing) {
             prepare(writer);
@@ -168,7 +168,7 @@ struct sr_writer *sr_writer_start(const struct sr_writer_options *options)
 void sr_writer_stop(struct sr_writer *writer)
 {
     atomic_store(&writer->stop, true);
-    sr_raftlog_hurry(writer->options.log, true);
+    sr_raftlog_set_urgent(writer->options.log, true);
     sr_mailbox_wake(&writer->ops);
     sr_mailbox_wake(&writer->pause);
     sr_mailbox_wake(&writer->tasks);
@@ -184,13 +184,13 @@ void sr_writer_stop(struct sr_writer *writer)
 
 void sr_writer_op(struct sr_writer *writer, struct sr_core_op *op)
 {
-    sr_mailbox_post_in_turn(&writer->ops, &op->msg);
+    sr_mailbox_post_deferred(&writer->ops, &op->msg);
 }
 
 void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task)
 {
     if (task->kind == SR_CORE_FETCH) {
-        sr_raftlog_hurry(writer->options.log, true); /* a follower waits */
+        sr_raftlog_set_urgent(writer->options.log, true); /* a follower waits */
     }
     sr_mailbox_post_always(&writer->tasks, &task->msg);
 }

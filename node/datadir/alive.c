@@ -91,22 +91,22 @@ static size_t probe_address(struct probed *probed, const char *address, void (*r
     return 1;
 }
 
-static size_t probe_members(struct probed *probed, const struct sr_survivor *survivor,
+static size_t probe_members(struct probed *probed, const struct sr_recovery_source *source,
                          void (*report)(const char *text))
 {
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     size_t signs = 0;
-    if (sr_store_membership(survivor->store, &record, NULL) != SR_OK) {
+    if (sr_store_membership(source->store, &membership, NULL) != SR_OK) {
         return 0;
     }
-    for (size_t i = 0; i < record->n_members; i++) {
-        signs += probe_address(probed, record->members[i]->peer_address, report);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        signs += probe_address(probed, membership->members[i]->peer_address, report);
     }
-    strongroom__membership__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     return signs;
 }
 
-size_t sr_recover_signs_of_life(const struct sr_config *config, const struct sr_survivor *survivors,
+size_t sr_recover_detect_live_members(const struct sr_config *config, const struct sr_recovery_source *sources,
                                 size_t count, void (*report)(const char *text))
 {
     struct probed probed = {.count = 0};
@@ -114,13 +114,13 @@ size_t sr_recover_signs_of_life(const struct sr_config *config, const struct sr_
     char text[PATH_MAX + 128];
     size_t signs = 0;
     for (size_t i = 0; i < count; i++) {
-        if (survivors[i].changed_ms + CHANGED_MS > now_ms) {
+        if (sources[i].changed_ms + CHANGED_MS > now_ms) {
             snprintf(text, sizeof(text), "%s: a file was changed in the last minute",
-                     survivors[i].dir);
+                     sources[i].dir);
             report(text);
             signs++;
         }
-        signs += probe_members(&probed, &survivors[i], report);
+        signs += probe_members(&probed, &sources[i], report);
     }
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
         signs += probe_address(&probed, config->cluster.members[i].peer_address, report);

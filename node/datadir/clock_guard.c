@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Advances the reference time each second. DIR/clock is plaintext and big-endian: the reference
- * u64, CRC-32 u32. A restart loses up to SAVE_EVERY_MS of it, which is well within the tolerance.
+ * u64, CRC-32 u32. A restart loses up to SAVE_INTERVAL_MS of it, which is well within the tolerance.
  */
 #include "node/datadir/clock_guard.h"
 
@@ -23,7 +23,7 @@
 
 #define NS_PER_MS     UINT64_C(1000000)
 #define TICK_MS       UINT64_C(1000)
-#define SAVE_EVERY_MS UINT64_C(300000)
+#define SAVE_INTERVAL_MS UINT64_C(300000)
 #define FILE_BYTES    12
 
 struct sr_clock_guard {
@@ -94,8 +94,8 @@ static void tick(struct sr_clock_guard *guard)
                                                    wall_ms, atomic_load(&guard->confirmed_ms));
     guard->ticked_ms = now_ms;
     sr_checked_clock_set(guard->reference_ms);
-    if (guard->reference_ms >= guard->saved_ms + SAVE_EVERY_MS ||
-        guard->reference_ms + SAVE_EVERY_MS <= guard->saved_ms) {
+    if (guard->reference_ms >= guard->saved_ms + SAVE_INTERVAL_MS ||
+        guard->reference_ms + SAVE_INTERVAL_MS <= guard->saved_ms) {
         save(guard);
     }
     report(guard, wall_ms);

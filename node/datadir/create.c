@@ -17,7 +17,7 @@
 #include "storage/keys/seal.h"
 #include "storage/raftlog/raftlog.h"
 
-static uint64_t draw_id(void)
+static uint64_t generate_id(void)
 {
     uint64_t id = 0;
     while (id == 0) {
@@ -43,31 +43,31 @@ static void describe_self(const struct sr_create *create, Strongroom__MemberInfo
 }
 
 /* Write DIR/joined, and keep the record for the state. Removed ids stay removed. */
-static int write_identity(struct sr_create *create, const Strongroom__Membership *before,
+static int write_identity(struct sr_create *create, const Strongroom__Membership *previous,
                           struct sr_err *err)
 {
     Strongroom__JoinReply joined = STRONGROOM__JOIN_REPLY__INIT;
-    Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
+    Strongroom__Membership membership = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__MemberInfo self;
     Strongroom__MemberInfo *members[] = {&self};
     describe_self(create, &self);
-    record.epoch = 1;
-    record.members = members;
-    record.n_members = 1;
-    if (before != NULL) {
-        record.epoch = before->epoch + 1;
-        record.removed = before->removed;
-        record.n_removed = before->n_removed;
+    membership.epoch = 1;
+    membership.members = members;
+    membership.n_members = 1;
+    if (previous != NULL) {
+        membership.epoch = previous->epoch + 1;
+        membership.removed = previous->removed;
+        membership.n_removed = previous->n_removed;
     }
     joined.cluster_id = create->cluster_id;
     joined.member_id = create->member_id;
-    joined.membership = &record;
-    if (before != NULL && before->epoch > 0) {
-        size_t size = strongroom__membership__get_packed_size(&record);
-        strongroom__membership__pack(&record, sr_buf_extend(&create->record, size));
+    joined.membership = &membership;
+    if (previous != NULL && previous->epoch > 0) {
+        size_t size = strongroom__membership__get_packed_size(&membership);
+        strongroom__membership__pack(&membership, sr_buf_extend(&create->membership, size));
     }
     int status = sr_joined_write(create->path, &joined, err);
-    return status == SR_OK ? sr_joined_take(create->config, &joined, err) : status;
+    return status == SR_OK ? sr_joined_apply(create->config, &joined, err) : status;
 }
 
 /* ---- Begin ---- */
@@ -99,13 +99,13 @@ static struct sr_audit_origin origin_of(const struct sr_config *config)
 }
 
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_destination *dest, const Strongroom__Membership *before,
+                    const struct sr_destination *dest, const Strongroom__Membership *previous,
                     struct sr_err *err)
 {
     *create = (struct sr_create){.config = config,
                                  .dest = dest,
-                                 .cluster_id = draw_id(),
-                                 .member_id = draw_id(),
+                                 .cluster_id = generate_id(),
+                                 .member_id = generate_id(),
                                  .origin = origin_of(config),
                                  .dir = {.lock_fd = -1}};
     char *data_dir = config->data_dir;
@@ -118,9 +118,9 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
         return status;
     }
     config->data_dir = create->path;
-    status = write_identity(create, before, err);
+    status = write_identity(create, previous, err);
     if (status == SR_OK) {
-        sr_log_configuration_of_one(create->member_id, &create->configuration);
+        sr_log_single_voter_configuration(create->member_id, &create->configuration);
         status = sr_datadir_open(config, &create->dir, err);
     }
     config->data_dir = data_dir;
@@ -171,13 +171,13 @@ static int make_log(const struct sr_create *create, const struct sr_store_point 
     struct sr_raftlog *log = NULL;
     int status = sr_raftlog_open(&options, &log, &state, err);
     if (status == SR_OK) {
-        status = sr_log_begin_after(log, &state, point, err);
+        status = sr_log_start_after(log, &state, point, err);
     }
     sr_raftlog_close(log);
     return status;
 }
 
-int sr_create_end(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err)
+int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err)
 {
     sr_check(create->dir.lock_fd >= 0); /* begun, and not ended */
     struct sr_store_point point = {0};
@@ -198,5 +198,5 @@ void sr_create_close(struct sr_create *create)
 {
     sr_datadir_close(&create->dir);
     sr_buf_close(&create->configuration);
-    sr_buf_close(&create->record);
+    sr_buf_close(&create->membership);
 }

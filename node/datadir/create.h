@@ -31,20 +31,20 @@ struct sr_create {
     struct sr_audit_origin origin; /* a "restore" by this process; the caller may amend it */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */
-    struct sr_buf record;        /* the cluster record, packed; empty: the first leader makes it */
+    struct sr_buf membership;        /* the cluster record, packed; empty: the first leader makes it */
 };
 
-/* Begin in place->work/new, which must not exist. @before is the record of the old cluster; NULL:
+/* Begin in place->work/new, which must not exist. @previous is the record of the old cluster; NULL:
  * it is not known. The ids and members of @config are replaced. @dest must outlive @create. Close
  * @create in any case, also after an error. */
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_destination *dest, const Strongroom__Membership *before,
+                    const struct sr_destination *dest, const Strongroom__Membership *previous,
                     struct sr_err *err);
 /* The options for the writer of the state. */
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);
 /* The state is complete: record its origin in the audit log, add a log that fits it, and move all
  * of it into place. @ret_point: where the node will start, without the configuration. */
-int sr_create_end(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err);
+int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err);
 /* If it is unfinished, it stays in place->work. */
 void sr_create_close(struct sr_create *create);
 

@@ -54,7 +54,7 @@ static bool exists(const char *dir, const char *name)
 
 /* ---- Creation and opening ---- */
 
-static int draw_incarnation(uint64_t *ret, struct sr_err *err)
+static int generate_incarnation(uint64_t *ret, struct sr_err *err)
 {
     for (*ret = 0; *ret == 0;) {
         if (getrandom(ret, sizeof(*ret), 0) != sizeof(*ret)) {
@@ -70,7 +70,7 @@ static int complete_format(struct sr_datadir *dir, struct sr_err *err)
     if (dir->incarnation != 0) {
         return SR_OK;
     }
-    int status = draw_incarnation(&dir->incarnation, err);
+    int status = generate_incarnation(&dir->incarnation, err);
     return status == SR_OK ? sr_format_write(dir, err) : status;
 }
 
@@ -108,11 +108,11 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
 }
 
 /* Gives a new directory the identity that a join or a completed bootstrap has left in it. */
-static int take_identity(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
+static int load_identity(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     struct sr_bootstrap_state state = {0};
     if (config->cluster.joined && exists(dir->path, "joined")) {
-        return draw_incarnation(&dir->incarnation, err);
+        return generate_incarnation(&dir->incarnation, err);
     }
     int status = sr_bootstrap_file_read(dir->path, &state, err);
     if (status != SR_OK && status != SR_NOT_FOUND) {
@@ -131,7 +131,7 @@ static int take_identity(struct sr_datadir *dir, const struct sr_config *config,
 static int initialize(struct sr_datadir *dir, const struct sr_config *config,
                       const char *keyring_path, const uint8_t *master_key, struct sr_err *err)
 {
-    int status = take_identity(dir, config, err);
+    int status = load_identity(dir, config, err);
     if (status == SR_OK && unlink(keyring_path) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", keyring_path);
     }
@@ -141,24 +141,24 @@ static int initialize(struct sr_datadir *dir, const struct sr_config *config,
     return status != SR_OK ? status : sr_format_write(dir, err);
 }
 
-static int check_parts(const struct sr_datadir *dir, struct sr_err *err)
+static int check_files(const struct sr_datadir *dir, struct sr_err *err)
 {
-    const char *lost = NULL;
+    const char *missing = NULL;
     if (!exists(dir->path, "keyring")) {
-        lost = "keyring";
+        missing = "keyring";
     } else if (dir->started && !exists(dir->log_path, "vote")) {
-        lost = "log/vote";
+        missing = "log/vote";
     } else if (dir->started && !exists(dir->state_path, "data.mdb") &&
                !exists(dir->path, "incoming/complete")) {
-        lost = "state/data.mdb";
+        missing = "state/data.mdb";
     }
-    if (lost == NULL) {
+    if (missing == NULL) {
         return SR_OK;
     }
     return sr_err_set(err, SR_CORRUPT,
                       "data_dir %s has lost %s: this node must not vote any more; rebuild it from "
                       "its peers",
-                      dir->path, lost);
+                      dir->path, missing);
 }
 
 /* Whether a node may run on @dir. Only reads. SR_NOT_FOUND: it is new. */
@@ -170,7 +170,7 @@ static int inspect(struct sr_datadir *dir, const struct sr_config *config, struc
         return sr_err_set(err, SR_CORRUPT, "data_dir %s has data but no format file", dir->path);
     }
     status = status == SR_OK ? check_identity(dir, config, err) : status;
-    return status == SR_OK ? check_parts(dir, err) : status;
+    return status == SR_OK ? check_files(dir, err) : status;
 }
 
 static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
@@ -252,7 +252,7 @@ int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
     status = sr_bootstrap_file_read(dir.path, ret, err);
     if (status == SR_NOT_FOUND) {
         *ret = (struct sr_bootstrap_state){0};
-        status = draw_incarnation(&ret->incarnation, err);
+        status = generate_incarnation(&ret->incarnation, err);
     }
     /* A process that died may have written the file without a sync, so it is written again. */
     status = status == SR_OK ? sr_bootstrap_file_write(dir.path, ret, err) : status;
@@ -301,7 +301,7 @@ int sr_datadir_mark_diverged(const struct sr_datadir *dir, const char *reason, s
     return status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;
 }
 
-void sr_datadir_remember_end(struct sr_datadir *dir, const struct sr_err *failure)
+void sr_datadir_record_failure(struct sr_datadir *dir, const struct sr_err *failure)
 {
     struct sr_err err = {0};
     int status = SR_OK;

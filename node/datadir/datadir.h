@@ -80,7 +80,7 @@ int sr_datadir_mark_removed(struct sr_datadir *dir, struct sr_err *err);
 int sr_datadir_mark_diverged(const struct sr_datadir *dir, const char *reason, struct sr_err *err);
 /* The node ends with @failure: make one of the two marks above if that failure calls for it. An
  * error is only logged. */
-void sr_datadir_remember_end(struct sr_datadir *dir, const struct sr_err *failure);
+void sr_datadir_record_failure(struct sr_datadir *dir, const struct sr_err *failure);
 void sr_datadir_close(struct sr_datadir *dir);
 
 #endif

@@ -19,7 +19,7 @@
 #define PATH_BYTES (PATH_MAX + 8) /* the kernel rejects a path that was truncated */
 /* The value of the field "removed". The first versions wrote 1, even if only one other member had
  * said so. So 1 does not count. */
-#define REMOVED_FOR_GOOD 2
+#define REMOVED_PERMANENTLY 2
 #define FORMAT_NUMBER    1
 #define FORMAT_TEXT_MAX  1024
 #define NAME_FIELD       "\ncluster_name="
@@ -36,7 +36,7 @@ int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
              "cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nincarnation=%016" PRIx64 NAME_FIELD
              "%.63s\nremoved=%d\nstarted=%d\n",
              FORMAT_NUMBER, dir->compatible, dir->cluster_id, dir->member_id, dir->incarnation,
-             dir->cluster_name, dir->removed ? REMOVED_FOR_GOOD : 0, dir->started);
+             dir->cluster_name, dir->removed ? REMOVED_PERMANENTLY : 0, dir->started);
     size_t size = strlen(text);
     for (size_t i = 0; i < dir->initial.count; i++) {
         size += (size_t)snprintf(text + size, sizeof(text) - size, "initial%zu=%016" PRIx64 "\n", i,
@@ -137,7 +137,7 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
                           dir->path, incompatible);
     }
     dir->started = started != 0;
-    dir->removed = read_field(text, "removed", 10, &removed) && removed >= REMOVED_FOR_GOOD;
+    dir->removed = read_field(text, "removed", 10, &removed) && removed >= REMOVED_PERMANENTLY;
     if (!read_field(text, "incarnation", 16, &dir->incarnation)) {
         dir->incarnation = 0;
     }

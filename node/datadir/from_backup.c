@@ -56,7 +56,7 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
         .subjects = restore->subjects,
         .staged = {.writer = sr_create_writer_options(create),
                    .configuration = {create->configuration.data, create->configuration.size},
-                   .record = {create->record.data, create->record.size},
+                   .membership = {create->membership.data, create->membership.size},
                    .revision_bump = restore->bump,
                    .mark_compacted = restore->bump > 0,
                    .origin = create->origin},
@@ -87,14 +87,14 @@ static int clear(const struct sr_restore *restore, struct sr_err *err)
     char path[PATH_MAX];
     int size = snprintf(path, sizeof(path), "%s/new", restore->dest->work);
     return size < (int)sizeof(path)
-               ? sr_copy_remove(path, err)
+               ? sr_tree_remove(path, err)
                : sr_err_set(err, SR_INVALID, "%s: too long a path", restore->dest->work);
 }
 
-int sr_restore_make(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)
+int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)
 {
     struct sr_create create = {.dir = {.lock_fd = -1}};
-    struct sr_restored made = {0};
+    struct sr_restored created = {0};
     struct sr_store_point point = {0};
     int status = clear(restore, err);
     if (status == SR_OK) {
@@ -102,18 +102,18 @@ int sr_restore_make(struct sr_restore *restore, struct sr_restored *ret, struct 
     }
     if (status == SR_OK) {
         describe_origin(restore, &create.origin);
-        status = make_state(restore, &create, &made.result, err);
+        status = make_state(restore, &create, &created.result, err);
     }
     if (status == SR_OK) {
-        status = sr_create_end(&create, &point, err);
+        status = sr_create_finish(&create, &point, err);
     }
-    made.cluster_id = create.cluster_id;
-    made.member_id = create.member_id;
+    created.cluster_id = create.cluster_id;
+    created.member_id = create.member_id;
     sr_create_close(&create);
     if (status != SR_OK) {
         (void)clear(restore, NULL);
         return status;
     }
-    *ret = made;
+    *ret = created;
     return SR_OK;
 }

@@ -30,7 +30,7 @@ struct sr_restore {
     const struct sr_destination *dest; /* of data_dir */
     int64_t bump;                 /* added to the revision; 0: nothing */
     /* For sr_fetch_all.progress and sr_stage.progress. */
-    void (*fetched)(void *arg, size_t whole, uint64_t bytes);
+    void (*fetched)(void *arg, size_t completed, uint64_t bytes);
     void (*staged)(void *arg, size_t number, uint64_t bytes);
     void *arg;
     /* When sr_restore_fetch fails: the manifest of the archive that failed; NULL: it was none. */
@@ -49,6 +49,6 @@ int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err);
 /* Make the data directory from the archives that were fetched. The ids and members of the
  * configuration are replaced. SR_EXISTS: data_dir is not empty. Other errors are those of
  * sr_stage_run and of the storage. */
-int sr_restore_make(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err);
+int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err);
 
 #endif

@@ -6,12 +6,12 @@
 
 #include "node/datadir/create.h"
 
-int sr_from_etcd_make(struct sr_config *config, const struct sr_destination *dest, int fd,
+int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *dest, int fd,
                       bool without_digest, int64_t bump, struct sr_from_etcd *ret,
                       struct sr_err *err)
 {
     struct sr_create create = {.dir = {.lock_fd = -1}};
-    struct sr_from_etcd made = {0};
+    struct sr_from_etcd created = {0};
     struct sr_store_point point = {0};
     int status = sr_create_begin(&create, config, dest, NULL, err);
     create.origin.operation = "import";
@@ -23,18 +23,18 @@ int sr_from_etcd_make(struct sr_config *config, const struct sr_destination *des
             .pattern_count = config->erasure.subjects_count,
             .staged = {.writer = sr_create_writer_options(&create),
                        .configuration = {create.configuration.data, create.configuration.size},
-                       .record = {create.record.data, create.record.size},
+                       .membership = {create.membership.data, create.membership.size},
                        .revision_bump = bump,
                        .mark_compacted = bump > 0,
                        .origin = create.origin}};
-        status = sr_import_run(&import, &made.result, err);
+        status = sr_import_run(&import, &created.result, err);
     }
     if (status == SR_OK) {
-        status = sr_create_end(&create, &point, err);
+        status = sr_create_finish(&create, &point, err);
     }
-    made.cluster_id = create.cluster_id;
-    made.member_id = create.member_id;
+    created.cluster_id = create.cluster_id;
+    created.member_id = create.member_id;
     sr_create_close(&create);
-    *ret = made;
+    *ret = created;
     return status;
 }

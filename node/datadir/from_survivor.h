@@ -17,7 +17,7 @@
 /* Look for signs that a member of the old cluster is alive. Such a sign is a survivor's file that
  * changed in the last minute, or a member's address that answers. Addresses come from the cluster
  * record and from @config. @report gets a sentence for each sign. Returns how many there are. */
-size_t sr_recover_signs_of_life(const struct sr_config *config, const struct sr_survivor *survivors,
+size_t sr_recover_detect_live_members(const struct sr_config *config, const struct sr_recovery_source *sources,
                                 size_t count, void (*report)(const char *text));
 
 struct sr_recovered {
@@ -27,11 +27,11 @@ struct sr_recovered {
     int64_t revision;
 };
 
-/* Make the data directory of @config, which must be missing or empty. It is made from @survivor,
+/* Make the data directory of @config, which must be missing or empty. It is made from @source,
  * whose log has been applied. @dest is that of the new directory, and place->work exists. The ids
  * of
  * @config are replaced. SR_EXISTS, and errors of the storage. */
-int sr_recover_make(struct sr_config *config, struct sr_survivor *survivor,
+int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
                     const struct sr_destination *dest, struct sr_recovered *ret, struct sr_err *err);
 
 #endif

@@ -256,11 +256,11 @@ static int reject_snapshot(struct installation *installation, const char *reason
     return discard(installation->dir, &installation->paths, err);
 }
 
-static int take_over(struct installation *installation, bool staged, struct sr_err *err)
+static int activate(struct installation *installation, bool staged, struct sr_err *err)
 {
     int status = staged ? swap(installation, err) : SR_OK;
     if (status == SR_OK) {
-        status = sr_log_begin_after(installation->log, &installation->log_state,
+        status = sr_log_start_after(installation->log, &installation->log_state,
                                     &installation->point, err);
     }
     step(installation);
@@ -277,37 +277,37 @@ static int take_over(struct installation *installation, bool staged, struct sr_e
 static int install(struct installation *installation, struct sr_err *err)
 {
     bool staged = exists(installation->paths.staged);
-    bool whole = exists(installation->paths.database);
-    bool beyond = false;
+    bool has_old_state = exists(installation->paths.database);
+    bool is_log_ahead = false;
     int status = read_point(
         installation, staged ? installation->paths.staged : installation->dir->state_path, err);
     if (status != SR_OK) {
-        return staged && whole && err->status != SR_NO_SPACE
+        return staged && has_old_state && err->status != SR_NO_SPACE
                    ? reject_snapshot(installation, err->text, err)
                    : status;
     }
     status = open_log(installation, err);
-    if (status == SR_OK && staged && whole) {
+    if (status == SR_OK && staged && has_old_state) {
         status = sr_log_is_beyond(installation->log, &installation->log_state, &installation->point,
-                                  &beyond, err);
+                                  &is_log_ahead, err);
     }
     if (status != SR_OK) {
         return status;
     }
-    return beyond ? reject_snapshot(installation, "the log is ahead of it", err)
-                  : take_over(installation, staged, err);
+    return is_log_ahead ? reject_snapshot(installation, "the log is ahead of it", err)
+                  : activate(installation, staged, err);
 }
 
 /* Remove what was staged long ago and never completed. */
 static int clean_stale(const struct sr_datadir *dir, const struct paths *paths, struct sr_err *err)
 {
     char path[PATH_MAX];
-    struct stat stat_of;
+    struct stat info;
     int status = join_path(path, paths->staged, "data.mdb", err);
     if (status != SR_OK || !exists(paths->incoming)) {
         return status;
     }
-    if (stat(path, &stat_of) == 0 && time(NULL) - stat_of.st_mtime < STALE_S) {
+    if (stat(path, &info) == 0 && time(NULL) - info.st_mtime < STALE_S) {
         return SR_OK; /* the receiver will go on with it */
     }
     return discard(dir, paths, err);

@@ -18,7 +18,7 @@ int sr_joined_read(const char *dir, Strongroom__JoinReply **ret, struct sr_err *
 /* Create @dir if it is missing, and write the file. Synced when it returns. */
 int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct sr_err *err);
 /* Put ids and members into @config. SR_REJECTED: @joined is that of a member with another name. */
-int sr_joined_take(struct sr_config *config, const Strongroom__JoinReply *joined,
+int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joined,
                    struct sr_err *err);
 
 #endif

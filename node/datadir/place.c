@@ -18,7 +18,7 @@
 #include "base/file.h"
 
 /* On a mounted disk, directories with this prefix hold what was moved aside. */
-#define BEFORE    "before."
+#define ASIDE_PREFIX    "before."
 #define LINKS_MAX 40
 #define DEPTH_MAX 8 /* more than a data directory has */
 
@@ -90,7 +90,7 @@ static bool is_mounted(const char *path)
 }
 
 /* The service's user owns /var/lib/strongroom, and cannot rename it either. */
-static bool is_parent_closed(const char *path)
+static bool is_parent_read_only(const char *path)
 {
     char parent[PATH_MAX];
     return access(path, W_OK) == 0 && join_path(parent, path, "..", NULL) == SR_OK &&
@@ -100,17 +100,17 @@ static bool is_parent_closed(const char *path)
 static void find_owner(struct sr_destination *dest, const char *master_key_file)
 {
     struct stat info;
-    bool is_there = stat(dest->path, &info) == 0;
+    bool exists = stat(dest->path, &info) == 0;
     dest->owner = geteuid();
     dest->group = getegid();
-    dest->mode = is_there ? info.st_mode & 07777 : 0700;
-    if (is_there || (master_key_file != NULL && stat(master_key_file, &info) == 0)) {
+    dest->mode = exists ? info.st_mode & 07777 : 0700;
+    if (exists || (master_key_file != NULL && stat(master_key_file, &info) == 0)) {
         dest->owner = info.st_uid;
         dest->group = info.st_gid;
     }
 }
 
-int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *doing,
+int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *operation,
                   struct sr_destination *ret, struct sr_err *err)
 {
     if (snprintf(ret->path, sizeof(ret->path), "%s", data_dir) >= (int)sizeof(ret->path)) {
@@ -121,26 +121,26 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
     if (status != SR_OK) {
         return sr_err_prefix(err, "data_dir");
     }
-    ret->is_mount = is_mounted(ret->path) || is_parent_closed(ret->path);
+    ret->is_mount = is_mounted(ret->path) || is_parent_read_only(ret->path);
     find_owner(ret, master_key_file);
     return snprintf(ret->work, sizeof(ret->work), ret->is_mount ? "%s/.%s" : "%s.%s", ret->path,
-                    doing) < (int)sizeof(ret->work)
+                    operation) < (int)sizeof(ret->work)
                ? SR_OK
                : sr_err_set(err, SR_INVALID, "data_dir: path is too long");
 }
 
 /* ---- What is there ---- */
 
-static bool is_own(const struct sr_destination *dest, const char *name)
+static bool is_ignored(const struct sr_destination *dest, const char *name)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
            (dest->is_mount &&
-            (strcmp(name, "lost+found") == 0 || strncmp(name, BEFORE, strlen(BEFORE)) == 0 ||
+            (strcmp(name, "lost+found") == 0 || strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
              strcmp(name, strrchr(dest->work, '/') + 1) == 0));
 }
 
 /* Call @call for each entry of @dir, except those of the file system and our own. */
-static int each(const struct sr_destination *dest, const char *dir,
+static int for_each_entry(const struct sr_destination *dest, const char *dir,
                 int (*call)(const struct sr_destination *dest, const char *dir, const char *name,
                             void *arg, struct sr_err *err),
                 void *arg, struct sr_err *err)
@@ -153,7 +153,7 @@ static int each(const struct sr_destination *dest, const char *dir,
     errno = 0;
     for (const struct dirent *entry = readdir(stream); entry != NULL && status == SR_OK;
          entry = readdir(stream)) {
-        status = is_own(dest, entry->d_name) ? SR_OK : call(dest, dir, entry->d_name, arg, err);
+        status = is_ignored(dest, entry->d_name) ? SR_OK : call(dest, dir, entry->d_name, arg, err);
         errno = 0;
     }
     int failed = errno;
@@ -174,21 +174,21 @@ static int reject_entry(const struct sr_destination *dest, const char *dir, cons
 
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
 {
-    return each(dest, dest->path, reject_entry, NULL, err);
+    return for_each_entry(dest, dest->path, reject_entry, NULL, err);
 }
 
 /* ---- Whose it is ---- */
 
 /* Whether a file may change its owner. Somebody may have put a hard link there to a file that is
  * not ours. */
-static bool is_ours(const struct stat *info)
+static bool is_safe_to_chown(const struct stat *info)
 {
     return S_ISDIR(info->st_mode) || (S_ISREG(info->st_mode) && info->st_nlink == 1);
 }
 
-static int give_below(int dir_fd, const struct sr_destination *dest, unsigned depth);
+static int chown_children(int dir_fd, const struct sr_destination *dest, unsigned depth);
 
-static int give_one(int dir_fd, const char *name, const struct sr_destination *dest, unsigned depth)
+static int chown_entry(int dir_fd, const char *name, const struct sr_destination *dest, unsigned depth)
 {
     struct stat info;
     int failed = 0;
@@ -196,10 +196,10 @@ static int give_one(int dir_fd, const char *name, const struct sr_destination *d
     if (fd < 0) {
         return errno;
     }
-    if (fstat(fd, &info) != 0 || !is_ours(&info)) {
+    if (fstat(fd, &info) != 0 || !is_safe_to_chown(&info)) {
         failed = EPERM;
     } else if (S_ISDIR(info.st_mode)) {
-        failed = depth < DEPTH_MAX ? give_below(fd, dest, depth + 1) : ELOOP;
+        failed = depth < DEPTH_MAX ? chown_children(fd, dest, depth + 1) : ELOOP;
     }
     if (failed == 0 && fchown(fd, dest->owner, dest->group) != 0) {
         failed = errno;
@@ -208,7 +208,7 @@ static int give_one(int dir_fd, const char *name, const struct sr_destination *d
     return failed;
 }
 
-static int give_below(int dir_fd, const struct sr_destination *dest, unsigned depth)
+static int chown_children(int dir_fd, const struct sr_destination *dest, unsigned depth)
 {
     int failed = 0;
     int fd = dup(dir_fd);
@@ -219,7 +219,7 @@ static int give_below(int dir_fd, const struct sr_destination *dest, unsigned de
     for (const struct dirent *entry = readdir(stream); entry != NULL && failed == 0;
          entry = readdir(stream)) {
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
-            failed = give_one(dir_fd, entry->d_name, dest, depth);
+            failed = chown_entry(dir_fd, entry->d_name, dest, depth);
         }
     }
     closedir(stream);
@@ -228,7 +228,7 @@ static int give_below(int dir_fd, const struct sr_destination *dest, unsigned de
 
 int sr_destination_chown(const struct sr_destination *dest, const char *path, struct sr_err *err)
 {
-    int failed = geteuid() == 0 ? give_one(AT_FDCWD, path, dest, 0) : 0;
+    int failed = geteuid() == 0 ? chown_entry(AT_FDCWD, path, dest, 0) : 0;
     return failed == 0
                ? SR_OK
                : sr_err_errno(err, SR_IO, failed, "give %s to user %ld", path, (long)dest->owner);
@@ -252,18 +252,18 @@ static int move_one(const struct sr_destination *dest, const char *dir, const ch
                : status;
 }
 
-static int move_but_format(const struct sr_destination *dest, const char *dir, const char *name,
+static int move_except_format(const struct sr_destination *dest, const char *dir, const char *name,
                            void *arg, struct sr_err *err)
 {
     return strcmp(name, "format") == 0 ? SR_OK : move_one(dest, dir, name, arg, err);
 }
 
 /* Move the format file last: without it, this is no data directory. */
-static int fill(const struct sr_destination *dest, const char *from, struct sr_err *err)
+static int move_contents(const struct sr_destination *dest, const char *from, struct sr_err *err)
 {
     char to[PATH_MAX];
     memcpy(to, dest->path, sizeof(to));
-    int status = each(dest, from, move_but_format, to, err);
+    int status = for_each_entry(dest, from, move_except_format, to, err);
     if (status == SR_OK) {
         status = sr_file_sync_dir(to, err);
     }
@@ -280,7 +280,7 @@ int sr_destination_install(const struct sr_destination *dest, const char *from, 
         status = sr_destination_chown(dest, from, err);
     }
     if (status != SR_OK || dest->is_mount) {
-        return status == SR_OK ? fill(dest, from, err) : status;
+        return status == SR_OK ? move_contents(dest, from, err) : status;
     }
     if (chmod(from, dest->mode) != 0 || rename(from, dest->path) != 0) {
         return sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, dest->path);
@@ -305,15 +305,15 @@ int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_M
     struct tm utc;
     struct stat info;
     time_t now = time(NULL);
-    bool is_full = false;
+    bool has_entries = false;
     ret[0] = 0;
-    int status = each(dest, dest->path, stop_at_first, &is_full, err);
-    if (status != SR_OK || !is_full) {
+    int status = for_each_entry(dest, dest->path, stop_at_first, &has_entries, err);
+    if (status != SR_OK || !has_entries) {
         return status;
     }
     gmtime_r(&now, &utc);
     strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", &utc);
-    if (snprintf(ret, PATH_MAX, dest->is_mount ? "%s/" BEFORE "%s" : "%s.%s", dest->path,
+    if (snprintf(ret, PATH_MAX, dest->is_mount ? "%s/" ASIDE_PREFIX "%s" : "%s.%s", dest->path,
                  stamp) >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }
@@ -325,7 +325,7 @@ int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_M
                    ? SR_OK
                    : sr_err_errno(err, SR_IO, errno, "%s: cannot be moved aside", dest->path);
     }
-    return mkdir(ret, 0700) == 0 ? each(dest, dest->path, move_one, ret, err)
+    return mkdir(ret, 0700) == 0 ? for_each_entry(dest, dest->path, move_one, ret, err)
                                  : sr_err_errno(err, SR_IO, errno, "create %s", ret);
 }
 

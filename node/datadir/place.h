@@ -27,9 +27,9 @@ struct sr_destination {
     mode_t mode;
 };
 
-/* Find out all this for @data_dir. @doing is part of the name of the work directory. SR_INVALID:
+/* Find out all this for @data_dir. @operation is part of the name of the work directory. SR_INVALID:
  * the path is too long, or its links form a circle. */
-int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *doing,
+int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *operation,
                   struct sr_destination *ret, struct sr_err *err);
 /* Whether a new data directory can go there. The place must be missing or empty. Only place->work
  * and what a file system makes by itself may be in it. SR_EXISTS, SR_IO. */

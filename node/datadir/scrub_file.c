@@ -21,7 +21,7 @@ static void pack(const struct sr_scrub_progress *progress, struct sr_buf *out)
     const struct sr_scrub *store = &progress->store;
     sr_buf_append_u32(out, FORMAT);
     sr_buf_append_u64(out, progress->completed_ms);
-    sr_buf_append_u32(out, progress->runs);
+    sr_buf_append_u32(out, progress->is_running);
     sr_buf_append_u64(out, progress->log_below);
     sr_buf_append_u32(out, store->table);
     sr_buf_append_u64(out, store->done_bytes);
@@ -40,7 +40,7 @@ static bool unpack(const uint8_t *bytes, size_t size, struct sr_scrub_progress *
     struct sr_scrub *store = &ret->store;
     uint32_t format = sr_read_u32(&reader);
     ret->completed_ms = sr_read_u64(&reader);
-    ret->runs = sr_read_u32(&reader) != 0;
+    ret->is_running = sr_read_u32(&reader) != 0;
     ret->log_below = sr_read_u64(&reader);
     store->table = sr_read_u32(&reader);
     store->done_bytes = sr_read_u64(&reader);

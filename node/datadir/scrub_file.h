@@ -10,7 +10,7 @@
 
 struct sr_scrub_progress {
     uint64_t completed_ms; /* when the last pass ended, since 1970; 0: never */
-    bool runs;
+    bool is_running;
     struct sr_scrub store;
     uint64_t log_below; /* the store is done, segments below this number are left; 0: not yet */
 };

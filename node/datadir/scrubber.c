@@ -20,11 +20,11 @@
 #define NICE            10
 #define NS_PER_MS       UINT64_C(1000000)
 #define NS_PER_S        (1000 * NS_PER_MS)
-#define SLICE_BYTES_MAX (UINT64_C(1) << 20)
+#define BATCH_BYTES_MAX (UINT64_C(1) << 20)
 #define SAVE_INTERVAL_NS   (10 * NS_PER_S)
 #define RETRY_NS        (100 * NS_PER_MS)
 /* How often to look whether a pass is due. A node that has just started catches up meanwhile. */
-#define LOOK_EVERY_MS UINT64_C(60000)
+#define POLL_INTERVAL_MS UINT64_C(60000)
 
 struct sr_scrubber {
     struct sr_scrubber_options options;
@@ -38,40 +38,40 @@ struct sr_scrubber {
 };
 
 /* False: the thread is to end. */
-static bool rest_until(struct sr_scrubber *scrubber, uint64_t until_ns)
+static bool sleep_until(struct sr_scrubber *scrubber, uint64_t until_ns)
 {
     pthread_mutex_lock(&scrubber->mutex);
     while (!scrubber->stopping && sr_clock_wait(&scrubber->wake, &scrubber->mutex, until_ns)) {
     }
-    bool goes_on = !scrubber->stopping;
+    bool keep_running = !scrubber->stopping;
     pthread_mutex_unlock(&scrubber->mutex);
-    return goes_on;
+    return keep_running;
 }
 
 static void report(struct sr_scrubber *scrubber, uint64_t bytes)
 {
     const struct sr_scrub_progress *progress = &scrubber->progress;
-    sr_scrub_report(scrubber->options.store, progress->runs ? &progress->store : NULL, bytes,
+    sr_scrub_update_metrics(scrubber->options.store, progress->is_running ? &progress->store : NULL, bytes,
                     progress->completed_ms);
 }
 
-static uint64_t look_every_ns(const struct sr_scrubber *scrubber)
+static uint64_t poll_interval_ns(const struct sr_scrubber *scrubber)
 {
     uint64_t interval_ms = scrubber->interval_ms;
-    return (interval_ms < LOOK_EVERY_MS ? interval_ms : LOOK_EVERY_MS) * NS_PER_MS;
+    return (interval_ms < POLL_INTERVAL_MS ? interval_ms : POLL_INTERVAL_MS) * NS_PER_MS;
 }
 
 /* A date in the future is due too: a clock that was wrong once must not put off the next pass. */
 static bool wait_until_due(struct sr_scrubber *scrubber)
 {
     struct sr_scrub_progress *progress = &scrubber->progress;
-    while (!progress->runs &&
-           rest_until(scrubber, sr_clock_monotonic_ns() + look_every_ns(scrubber))) {
+    while (!progress->is_running &&
+           sleep_until(scrubber, sr_clock_monotonic_ns() + poll_interval_ns(scrubber))) {
         uint64_t now_ms = sr_clock_wall_ms();
-        progress->runs = now_ms < progress->completed_ms ||
+        progress->is_running = now_ms < progress->completed_ms ||
                          now_ms - progress->completed_ms >= scrubber->interval_ms;
     }
-    return progress->runs;
+    return progress->is_running;
 }
 
 /* Check a slice or a segment. SR_NOT_FOUND: nothing is left. */
@@ -87,8 +87,8 @@ static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err
                    : sr_err_prefix(err, "scrub of the raft log");
     }
     uint64_t share = scrubber->bytes_per_second / 8;
-    int status = sr_scrub_slice(options->store, &progress->store,
-                                share < SLICE_BYTES_MAX ? share : SLICE_BYTES_MAX, ret_bytes, err);
+    int status = sr_scrub_step(options->store, &progress->store,
+                                share < BATCH_BYTES_MAX ? share : BATCH_BYTES_MAX, ret_bytes, err);
     if (status == SR_OK) {
         progress->log_below = UINT64_MAX;
     }
@@ -100,20 +100,20 @@ static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
 {
     uint64_t save_ns = 0;
     uint64_t next_ns = 0;
-    while (rest_until(scrubber, next_ns)) {
-        uint64_t began_ns = sr_clock_monotonic_ns();
+    while (sleep_until(scrubber, next_ns)) {
+        uint64_t started_ns = sr_clock_monotonic_ns();
         uint64_t bytes = 0;
         int status = step(scrubber, &bytes, err);
-        bool later = status == SR_LIMIT || status == SR_NO_SPACE; /* memory, descriptors */
-        if (status != SR_OK && !later) {
+        bool should_retry = status == SR_LIMIT || status == SR_NO_SPACE; /* memory, descriptors */
+        if (status != SR_OK && !should_retry) {
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
-        if (began_ns >= save_ns) {
+        if (started_ns >= save_ns) {
             sr_scrub_file_write(scrubber->options.state_dir, &scrubber->progress);
-            save_ns = began_ns + SAVE_INTERVAL_NS;
+            save_ns = started_ns + SAVE_INTERVAL_NS;
         }
         report(scrubber, bytes);
-        next_ns = began_ns + (later ? RETRY_NS : bytes * NS_PER_S / scrubber->bytes_per_second);
+        next_ns = started_ns + (should_retry ? RETRY_NS : bytes * NS_PER_S / scrubber->bytes_per_second);
     }
     return SR_AGAIN;
 }
@@ -138,7 +138,7 @@ static void *run(void *arg)
                    progress->store.done_bytes, progress->store.indexed);
             *progress = (struct sr_scrub_progress){.completed_ms = sr_clock_wall_ms()};
         } else if (status != SR_AGAIN) {
-            sr_suspect_mark(options->config->data_dir);
+            sr_needs_check_set(options->config->data_dir);
             options->on_failure(options->arg, &err);
         }
         sr_scrub_file_write(options->state_dir, progress);

@@ -25,23 +25,23 @@ static const char *path_of(const char *dir, const char *name, char out[PATH_MAX]
     return out;
 }
 
-static const char *runtime_mark(char out[PATH_MAX])
+static const char *runtime_marker(char out[PATH_MAX])
 {
     return path_of(getenv("STRONGROOM_RUNTIME_DIR"), "sealed", out);
 }
 
-int sr_seal_mark(const char *data_dir, const char *note, struct sr_err *err)
+int sr_seal_marker_write(const char *data_dir, const char *note, struct sr_err *err)
 {
     char path[PATH_MAX];
-    (void)sr_file_write(runtime_mark(path), note, strlen(note), &(struct sr_err){0});
+    (void)sr_file_write(runtime_marker(path), note, strlen(note), &(struct sr_err){0});
     int status = sr_file_write(path_of(data_dir, "sealed", path), note, strlen(note), err);
     return access(path, F_OK) == 0 ? sr_file_sync_dir(data_dir, err) : status;
 }
 
-bool sr_seal_is_marked(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES])
+bool sr_seal_marker_read(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES])
 {
     char path[PATH_MAX];
-    if (access(runtime_mark(path), F_OK) != 0 &&
+    if (access(runtime_marker(path), F_OK) != 0 &&
         access(path_of(data_dir, "sealed", path), F_OK) != 0 && errno != EIO && errno != ESTALE) {
         return false;
     }
@@ -54,10 +54,10 @@ bool sr_seal_is_marked(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES])
     return true;
 }
 
-int sr_seal_unmark(const char *data_dir, struct sr_err *err)
+int sr_seal_marker_remove(const char *data_dir, struct sr_err *err)
 {
     char path[PATH_MAX];
-    (void)unlink(runtime_mark(path));
+    (void)unlink(runtime_marker(path));
     (void)unlink(path_of(data_dir, "unseal", path));
     if (unlink(path_of(data_dir, "sealed", path)) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", path);

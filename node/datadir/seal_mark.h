@@ -16,11 +16,11 @@
 
 /* Write the mark, and sync it. Under systemd a second one goes into the runtime directory first,
  * which needs no disk. SR_IO, SR_NO_SPACE. */
-int sr_seal_mark(const char *data_dir, const char *note, struct sr_err *err);
+int sr_seal_marker_write(const char *data_dir, const char *note, struct sr_err *err);
 /* Whether there is a mark. An empty one counts, and so does a disk that cannot tell. */
-bool sr_seal_is_marked(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES]);
+bool sr_seal_marker_read(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES]);
 /* Remove marks and socket. SR_IO. */
-int sr_seal_unmark(const char *data_dir, struct sr_err *err);
+int sr_seal_marker_remove(const char *data_dir, struct sr_err *err);
 /* Listen on the socket, or connect to it. Returns a descriptor, or -errno. */
 int sr_unseal_socket(const char *data_dir, bool listens);
 

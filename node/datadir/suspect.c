@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define FOLDER "/state"
-#define MARK   FOLDER "/suspect"
+#define MARKER   FOLDER "/suspect"
 
 /* Without snprintf, which a signal handler must not call. Too long a path becomes an empty one. */
 static const char *path_of(const char *data_dir, const char *name, char out[PATH_MAX])
@@ -23,16 +23,16 @@ static const char *path_of(const char *data_dir, const char *name, char out[PATH
     return out;
 }
 
-bool sr_suspect_is_marked(const char *data_dir)
+bool sr_needs_check_is_set(const char *data_dir)
 {
     char path[PATH_MAX];
-    return access(path_of(data_dir, MARK, path), F_OK) == 0;
+    return access(path_of(data_dir, MARKER, path), F_OK) == 0;
 }
 
-void sr_suspect_mark(const char *data_dir)
+void sr_needs_check_set(const char *data_dir)
 {
     char path[PATH_MAX];
-    (void)mknod(path_of(data_dir, MARK, path), S_IFREG | 0600, 0);
+    (void)mknod(path_of(data_dir, MARKER, path), S_IFREG | 0600, 0);
     int fd = open(path_of(data_dir, FOLDER, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0) {
         (void)fsync(fd);
@@ -40,8 +40,8 @@ void sr_suspect_mark(const char *data_dir)
     }
 }
 
-void sr_suspect_clear(const char *data_dir)
+void sr_needs_check_clear(const char *data_dir)
 {
     char path[PATH_MAX];
-    (void)unlink(path_of(data_dir, MARK, path));
+    (void)unlink(path_of(data_dir, MARKER, path));
 }

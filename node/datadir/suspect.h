@@ -9,10 +9,10 @@
 #include <stdbool.h>
 
 /* Whether the data directory @data_dir has the mark. */
-bool sr_suspect_is_marked(const char *data_dir);
+bool sr_needs_check_is_set(const char *data_dir);
 /* Set the mark and sync it, as far as the disk allows. Safe in a signal handler. */
-void sr_suspect_mark(const char *data_dir);
+void sr_needs_check_set(const char *data_dir);
 /* Remove the mark. If that fails, the next start only takes longer. */
-void sr_suspect_clear(const char *data_dir);
+void sr_needs_check_clear(const char *data_dir);
 
 #endif

@@ -42,7 +42,7 @@ static int append(int fd, bool is_essential, const struct event *event, struct s
     return failure == 0 ? SR_OK : sr_err_errno(err, SR_IO, failure, "note it for the audit");
 }
 
-int sr_unrecorded_add(const char *data_dir, bool is_essential, const char *operation,
+int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *operation,
                       const char *detail, struct sr_err *err)
 {
     char path[PATH_MAX];
@@ -79,7 +79,7 @@ static int read_next(const char *path, struct event *ret)
     return status;
 }
 
-bool sr_unrecorded_drain(const char *data_dir,
+bool sr_audit_spool_drain(const char *data_dir,
                          bool (*record)(void *arg, const char *operation, const char *detail),
                          void *arg)
 {
@@ -98,10 +98,10 @@ bool sr_unrecorded_drain(const char *data_dir,
     return status == SR_NOT_FOUND;
 }
 
-const char *sr_unrecorded_now(char out[SR_UNRECORDED_TIME_BYTES])
+const char *sr_audit_spool_now(char out[SR_AUDIT_SPOOL_TIME_BYTES])
 {
     struct tm parts;
-    (void)strftime(out, SR_UNRECORDED_TIME_BYTES, "at %FT%TZ",
+    (void)strftime(out, SR_AUDIT_SPOOL_TIME_BYTES, "at %FT%TZ",
                    gmtime_r(&(time_t){time(NULL)}, &parts));
     return out;
 }

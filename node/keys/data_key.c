@@ -12,8 +12,8 @@
 
 #include "node/keys/internal.h"
 
-#define ASK_AGAIN_MS 3000
-#define AWAY_MS_MAX  ((uint64_t)10 * 60 * 1000)
+#define RETRY_MS 3000
+#define LAG_WAIT_MS_MAX  ((uint64_t)10 * 60 * 1000)
 
 static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
                           const char *actor, struct sr_err *err)
@@ -61,7 +61,7 @@ static bool needs_snapshot(const struct sr_rotation *rotation)
     return false;
 }
 
-static int keep_copy(struct sr_rotation *rotation, struct sr_err *err)
+static int update_copy(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_reencrypt *reencrypt = &rotation->reencrypt;
     int status = needs_snapshot(rotation)
@@ -80,18 +80,18 @@ static int keep_copy(struct sr_rotation *rotation, struct sr_err *err)
 }
 
 /* The node stops only if the source gives what it needs to start again. If not, the copy stays. */
-static int take_turn(struct sr_rotation *rotation, struct sr_err *err)
+static int acquire_restart_lock(struct sr_rotation *rotation, struct sr_err *err)
 {
-    if (sr_turn_ask(rotation, false, err) != SR_OK) {
+    if (sr_rotation_request_restart(rotation, false, err) != SR_OK) {
         return SR_AGAIN;
     }
-    if (sr_rotation_now_ms() >= rotation->ask_after_ms) {
+    if (sr_rotation_now_ms() >= rotation->retry_after_ms) {
         if (sr_rotation_check_source(rotation, &rotation->rejection) == SR_OK &&
-            sr_turn_ask(rotation, true, &rotation->rejection) == SR_OK) {
+            sr_rotation_request_restart(rotation, true, &rotation->rejection) == SR_OK) {
             rotation->is_reencrypted = true;
             return SR_OK;
         }
-        rotation->ask_after_ms = sr_rotation_now_ms() + ASK_AGAIN_MS;
+        rotation->retry_after_ms = sr_rotation_now_ms() + RETRY_MS;
     }
     return sr_err_set(err, SR_AGAIN, "%s", rotation->rejection.text);
 }
@@ -101,11 +101,11 @@ int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
     /* There is nothing to copy before the first flush. And others should not wait through a copy.
      */
     if (sr_store_durable_index(rotation->options.store) == 0 ||
-        (rotation->has_turn && rotation->reencrypt.copy == NULL)) {
+        (rotation->has_restart_lock && rotation->reencrypt.copy == NULL)) {
         return SR_OK;
     }
-    int status = keep_copy(rotation, err);
-    return status == SR_OK && is_current(rotation, rotation->reencrypt.copy) ? take_turn(rotation, err)
+    int status = update_copy(rotation, err);
+    return status == SR_OK && is_current(rotation, rotation->reencrypt.copy) ? acquire_restart_lock(rotation, err)
                                                                           : status;
 }
 
@@ -113,24 +113,24 @@ int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
 
 /* Whether a member is away or behind for a moment, and would need a snapshot if the log forgot now.
  */
-static bool is_anybody_behind(const struct sr_rotation *rotation)
+static bool is_any_member_lagging(const struct sr_rotation *rotation)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
     for (size_t i = 0; i < count; i++) {
         if ((!progress[i].up || !progress[i].caught_up) && progress[i].role != SR_ROLE_NONE) {
-            return sr_rotation_now_ms() - rotation->started_ms < AWAY_MS_MAX;
+            return sr_rotation_now_ms() - rotation->started_ms < LAG_WAIT_MS_MAX;
         }
     }
     return count == 0;
 }
 
-static void forget_log(struct sr_rotation *rotation)
+static void truncate_log(struct sr_rotation *rotation)
 {
-    if (!is_anybody_behind(rotation) &&
-        sr_consensus_forget(rotation->options.consensus, rotation->forget_index)) {
-        rotation->forget_index =
+    if (!is_any_member_lagging(rotation) &&
+        sr_consensus_truncate_log(rotation->options.consensus, rotation->truncate_index)) {
+        rotation->truncate_index =
             sr_store_applied_index(rotation->options.store); /* it was not enough */
     }
 }
@@ -138,17 +138,17 @@ static void forget_log(struct sr_rotation *rotation)
 static int retire(struct sr_rotation *rotation, struct sr_err *err)
 {
     int status = sr_reencrypt_discard(&rotation->reencrypt, err);
-    pthread_mutex_lock(&rotation->changing);
+    pthread_mutex_lock(&rotation->rotate_mutex);
     if (status == SR_OK && is_current(rotation, rotation->options.store)) {
         status = sr_raftlog_reencrypt(rotation->options.log, err);
         if (status == SR_AGAIN) {
-            forget_log(rotation);
+            truncate_log(rotation);
             status = SR_OK;
         } else if (status == SR_OK) {
             status = change_keyring(rotation, SR_KEYRING_DESTROY, rotation->config->name, err);
         }
     }
-    pthread_mutex_unlock(&rotation->changing);
+    pthread_mutex_unlock(&rotation->rotate_mutex);
     return status;
 }
 

@@ -14,24 +14,24 @@ struct sr_rotation {
     pthread_t thread;
     atomic_bool stop;
     uint64_t started_ms;
-    _Atomic uint64_t serves_ms;          /* since when the node serves; 0: not yet */
-    pthread_mutex_t changing;            /* held while a key changes, which may take long */
+    _Atomic uint64_t serving_since_ms;          /* since when the node serves; 0: not yet */
+    pthread_mutex_t rotate_mutex;            /* held while a key changes, which may take long */
     _Atomic uint64_t rewrapped_until_ms; /* see master_key.c */
     _Atomic uint64_t uses_offset;        /* see uses.c */
 
     pthread_mutex_t mutex; /* guards the next three */
-    struct sr_err obstacles[SR_KEY_KINDS];
+    struct sr_err blockers[SR_KEY_KINDS];
     struct sr_key_info recovery[SR_RECOVERY_KEYS_MAX];
     size_t recovery_count;
 
     /* The thread's own. */
     struct sr_reencrypt reencrypt;
     bool is_reencrypted;       /* and the node was told */
-    uint64_t forget_index;  /* former keys have sealed the log up to here */
-    uint64_t turn_epoch;    /* of the cluster record, when it was last looked at */
-    uint64_t turn_since_ms; /* since when it has that epoch */
-    bool has_turn;
-    uint64_t ask_after_ms; /* the lock is not requested before this, because of: */
+    uint64_t truncate_index;  /* former keys have sealed the log up to here */
+    uint64_t lock_epoch;    /* of the cluster record, when it was last looked at */
+    uint64_t lock_since_ms; /* since when it has that epoch */
+    bool has_restart_lock;
+    uint64_t retry_after_ms; /* the lock is not requested before this, because of: */
     struct sr_err rejection;
     uint64_t uses_saved;
     struct sr_defragment_run {
@@ -51,7 +51,7 @@ static inline uint64_t sr_rotation_now_ms(void)
 /* master_key.c. The three functions that change a kind of key need `changing`. */
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
 /* Take a new master key if the present one is due. SR_NOT_FOUND: the source has none. */
-int sr_master_key_tend(struct sr_rotation *rotation, struct sr_err *err);
+int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err);
 /* Ask the source for the master keys. SR_KEY: also if none of them wraps the keyring. Free @ret in
  * any case. This and the next need `changing`. */
 int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err);
@@ -86,11 +86,11 @@ int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, str
 int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *err);
 
 /* turn.c */
-/* SR_AGAIN: the cluster cannot spare this node now. Otherwise, with @take, the turn is ours. */
-int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err);
+/* SR_AGAIN: the cluster cannot spare this node now. Otherwise, with @acquire, the turn is ours. */
+int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, struct sr_err *err);
 /* Release the restart lock if this node holds it, is caught up, and is not stopping. This also ends
- * the lock of a drain. Sets has_turn. */
-void sr_turn_end(struct sr_rotation *rotation);
+ * the lock of a drain. Sets has_restart_lock. */
+void sr_rotation_release_lock(struct sr_rotation *rotation);
 
 /* uses.c: of the active data key. Saving needs `changing`. */
 uint64_t sr_uses_count(const struct sr_rotation *rotation);

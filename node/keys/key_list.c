@@ -16,7 +16,7 @@
 #define FUTURE_MS_MAX (UINT64_C(30) * 86400000)
 
 /* @limit, less up to a tenth. Members that began together are not due together. */
-static uint64_t spread(const struct sr_rotation *rotation, uint64_t limit)
+static uint64_t apply_jitter(const struct sr_rotation *rotation, uint64_t limit)
 {
     return limit - limit * (rotation->options.dir->member_id % 1000) / 10000;
 }
@@ -31,12 +31,12 @@ static uint64_t due_at(uint64_t created_ms, uint64_t age_ms)
 }
 
 static struct sr_key_info *add_key(struct sr_key_list *list, enum sr_key_kind kind,
-                                   const char *source, const struct sr_key_facts *facts)
+                                   const char *source, const struct sr_key_metadata *info)
 {
     struct sr_key_info *key = &list->keys[list->count++];
     *key = (struct sr_key_info){
-        .kind = kind, .source = source, .id = facts->id, .created_ms = facts->since_ms};
-    memcpy(key->fingerprint, facts->check, sizeof(facts->check));
+        .kind = kind, .source = source, .id = info->id, .created_ms = info->since_ms};
+    memcpy(key->fingerprint, info->check, sizeof(info->check));
     return key;
 }
 
@@ -44,22 +44,22 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
 {
     const struct sr_config *config = rotation->config;
     struct sr_master_key_source source = sr_config_master_key(config);
-    struct sr_keyring_facts facts;
-    sr_keyring_facts(rotation->options.dir->keyring, &facts);
-    struct sr_key_info *key = add_key(list, SR_MASTER_KEY, sr_master_key_setting(&source), &facts.master_key);
+    struct sr_keyring_metadata info;
+    sr_keyring_metadata(rotation->options.dir->keyring, &info);
+    struct sr_key_info *key = add_key(list, SR_MASTER_KEY, sr_master_key_setting(&source), &info.master_key);
     key->due_ms = due_at(key->created_ms, config->keys.master_age_ms);
-    key->obstacle = list->obstacles[SR_MASTER_KEY].text;
+    key->blocker = list->blockers[SR_MASTER_KEY].text;
 
-    key = add_key(list, SR_DATA_KEY, "keyring", &facts.data_keys[facts.count - 1]);
-    key->due_ms = due_at(key->created_ms, spread(rotation, config->keys.data_age_ms));
+    key = add_key(list, SR_DATA_KEY, "keyring", &info.data_keys[info.count - 1]);
+    key->due_ms = due_at(key->created_ms, apply_jitter(rotation, config->keys.data_age_ms));
     key->uses = sr_uses_count(rotation);
     bool is_reencrypted = sr_store_oldest_key(rotation->options.store) == key->id;
-    for (size_t i = facts.count - 1; i-- > 0;) {
-        key = add_key(list, SR_DATA_KEY, "keyring", &facts.data_keys[i]);
+    for (size_t i = info.count - 1; i-- > 0;) {
+        key = add_key(list, SR_DATA_KEY, "keyring", &info.data_keys[i]);
         key->percent = is_reencrypted ? 100 : atomic_load(&rotation->reencrypt.percent);
         key->state = is_reencrypted ? "retiring" : key->percent == 100 ? "waiting" : "resealing";
     }
-    key->obstacle = list->obstacles[SR_DATA_KEY].text;
+    key->blocker = list->blockers[SR_DATA_KEY].text;
 }
 
 static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list *list)
@@ -67,13 +67,13 @@ static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list
     Strongroom__BackupCatalog *catalog = NULL;
     if (sr_store_catalog(rotation->options.store, &catalog, NULL) == SR_OK && catalog->epoch > 0) {
         struct sr_key_info *key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster",
-                                          &(struct sr_key_facts){.since_ms = catalog->secret_created_ms});
+                                          &(struct sr_key_metadata){.since_ms = catalog->secret_created_ms});
         sr_fingerprint(catalog->public_key.data, key->fingerprint);
         key->due_ms = due_at(key->created_ms, rotation->config->keys.archive_age_ms);
         key->uses = sr_backup_secret_uses(catalog);
-        key->obstacle = list->obstacles[SR_BACKUP_SECRET_KEY].text;
+        key->blocker = list->blockers[SR_BACKUP_SECRET_KEY].text;
         for (size_t i = catalog->n_retired_keys; i-- > 0;) {
-            key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster", &(struct sr_key_facts){0});
+            key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster", &(struct sr_key_metadata){0});
             key->state = "former";
             sr_fingerprint(catalog->retired_keys[i]->public_key.data, key->fingerprint);
         }
@@ -88,7 +88,7 @@ struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation)
     list_keyring(rotation, list);
     list_backup_secrets(rotation, list);
     pthread_mutex_lock(&rotation->mutex);
-    memcpy(list->obstacles, rotation->obstacles, sizeof(list->obstacles));
+    memcpy(list->blockers, rotation->blockers, sizeof(list->blockers));
     for (size_t i = 0; i < rotation->recovery_count; i++) {
         list->keys[list->count++] = rotation->recovery[i];
     }
@@ -100,7 +100,7 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
 {
     const struct sr_config *config = rotation->config;
     uint64_t uses_max =
-        kind == SR_DATA_KEY ? spread(rotation, config->keys.data_uses) : config->keys.archive_uses;
+        kind == SR_DATA_KEY ? apply_jitter(rotation, config->keys.data_uses) : config->keys.archive_uses;
     struct sr_key_list *list = sr_alloc(sizeof(*list));
     bool is_due = false;
     list->count = 0;

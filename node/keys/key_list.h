@@ -27,7 +27,7 @@ struct sr_key_info {
     uint64_t uses;
     uint64_t due_ms;
     unsigned percent;
-    const char *obstacle; /* NULL or empty: none */
+    const char *blocker; /* NULL or empty: none */
 };
 
 #define SR_KEYS_LISTED_MAX (2 + SR_DATA_KEYS_MAX + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
@@ -36,7 +36,7 @@ struct sr_key_list {
     const char *node;
     struct sr_key_info keys[SR_KEYS_LISTED_MAX]; /* by kind, and the newest first */
     size_t count;
-    struct sr_err obstacles[SR_KEY_KINDS];
+    struct sr_err blockers[SR_KEY_KINDS];
 };
 
 #endif

@@ -10,7 +10,7 @@
 
 #define DAY_MS UINT64_C(86400000)
 
-static int ask_source(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err)
+static int fetch_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err)
 {
     struct sr_master_key_source source = sr_config_master_key(rotation->config);
     return sr_master_keys_load(&source, &rotation->stop, ret, err);
@@ -19,7 +19,7 @@ static int ask_source(struct sr_rotation *rotation, struct sr_master_keys **ret,
 int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err)
 {
     size_t position = 0;
-    int status = ask_source(rotation, ret, err);
+    int status = fetch_master_keys(rotation, ret, err);
     return status == SR_OK
                ? sr_keyring_find_master_key(rotation->options.dir->keyring, *ret, &position, err)
                : status;
@@ -28,9 +28,9 @@ int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_k
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_master_keys *master_keys = NULL;
-    pthread_mutex_lock(&rotation->changing);
+    pthread_mutex_lock(&rotation->rotate_mutex);
     int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
-    pthread_mutex_unlock(&rotation->changing);
+    pthread_mutex_unlock(&rotation->rotate_mutex);
     sr_master_keys_free(master_keys);
     return status;
 }
@@ -61,17 +61,17 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
         [SR_KEYRING_DESTROY] = {"keys.destroy", "former data keys are destroyed"},
     };
     const struct sr_datadir *dir = rotation->options.dir;
-    struct sr_keyring_facts facts;
+    struct sr_keyring_metadata info;
     char path[PATH_MAX + 16];
     char detail[128];
-    sr_keyring_facts(dir->keyring, &facts);
-    const struct sr_key_facts *former =
+    sr_keyring_metadata(dir->keyring, &info);
+    const struct sr_key_metadata *previous =
         change == SR_KEYRING_REWRAP
-            ? &facts.master_key
-            : &facts.data_keys[change == SR_KEYRING_ROTATE ? facts.count - 1 : 0];
+            ? &info.master_key
+            : &info.data_keys[change == SR_KEYRING_ROTATE ? info.count - 1 : 0];
     (void)snprintf(detail, sizeof(detail), "kind=%s node=%s former=%s",
                    change == SR_KEYRING_REWRAP ? "master" : "data", rotation->config->name,
-                   former->check);
+                   previous->check);
     (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
     int status = audit(rotation, names[change].operation, detail, actor, err);
     if (status != SR_OK) {
@@ -80,7 +80,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
     status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
     if (status == SR_OK) {
         sr_log(SR_LOG_INFO, "keys", names[change].done, "actor=\"%s\" former=%s", actor,
-               former->check);
+               previous->check);
     } else {
         sr_err_prefix(err,
                       "the keyring may have changed or not: keep all master keys, and try again");
@@ -91,7 +91,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
 
 /* A key that stays is a failure, since the operator's next step destroys it. But a node whose key
  * was due may have been faster than its operator. */
-static int judge_same_key(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+static int handle_unchanged_key(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
     if (actor == rotation->config->name) { /* the very text: the node itself asks */
         return sr_err_set(err, SR_NOT_FOUND, "it is overdue, and its source gives no new one");
@@ -111,13 +111,13 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
     struct sr_master_keys *master_keys = NULL;
     struct sr_master_keys *again = NULL;
     size_t position = 0;
-    int status = ask_source(rotation, &master_keys, err);
+    int status = fetch_master_keys(rotation, &master_keys, err);
     if (status == SR_OK &&
         sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err) == SR_OK &&
         position == 0) {
-        status = judge_same_key(rotation, actor, err);
+        status = handle_unchanged_key(rotation, actor, err);
     } else if (status == SR_OK) {
-        status = ask_source(rotation, &again, err);
+        status = fetch_master_keys(rotation, &again, err);
         if (status == SR_OK) {
             status = CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) == 0
                          ? sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err)
@@ -131,14 +131,14 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
 
 /* Without being asked, a node takes a new master key only from a source that has its present one,
  * too. Any other may be a mistake. */
-int sr_master_key_tend(struct sr_rotation *rotation, struct sr_err *err)
+int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
 {
     if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {
         return SR_OK;
     }
     int status = sr_rotation_check_source(rotation, err);
     status = status == SR_OK
-                 ? sr_rotation_change(rotation, SR_MASTER_KEY, rotation->config->name, err)
+                 ? sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err)
                  : status;
     if (status == SR_OK) {
         rotation->rewrapped_until_ms = sr_rotation_now_ms() + DAY_MS;

@@ -28,11 +28,11 @@
 #define PATH_BYTES (PATH_MAX + 16)
 #define MS_NS      UINT64_C(1000000)
 /* So many entries are applied at a time. A copy that lacks fewer is close behind. */
-#define SLICE_ENTRIES     4
+#define BATCH_ENTRIES     4
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
 /* A reader's time is limited. A copy is fast enough to need at most half of it. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
-#define FOLLOW_NS_MAX    (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
+#define CATCH_UP_NS_MAX    (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 
 static const char *path_of(const struct sr_reencrypt *reencrypt, const char *below, char out[PATH_BYTES])
 {
@@ -71,7 +71,7 @@ static int make_workdir(const struct sr_reencrypt *reencrypt, struct sr_err *err
 
 /* ---- The snapshot ---- */
 
-struct copying {
+struct copy_job {
     struct sr_reencrypt *reencrypt;
     struct sr_snapshot_writer_options options;
     struct sr_rate rate;
@@ -83,42 +83,42 @@ struct copying {
 
 static bool pace(void *arg, size_t bytes)
 {
-    struct copying *copying = arg;
-    copying->done += bytes;
-    uint64_t percent = copying->done * 50 / (copying->total + 1);
-    atomic_store(&copying->reencrypt->percent, percent < 99 ? (unsigned)percent : 99);
-    return sr_rate_wait(&copying->rate, bytes, copying->reencrypt->stop);
+    struct copy_job *copy_job = arg;
+    copy_job->done += bytes;
+    uint64_t percent = copy_job->done * 50 / (copy_job->total + 1);
+    atomic_store(&copy_job->reencrypt->percent, percent < 99 ? (unsigned)percent : 99);
+    return sr_rate_wait(&copy_job->rate, bytes, copy_job->reencrypt->stop);
 }
 
-static int copy_chunks(struct copying *copying, struct sr_snapshot_writer *writer,
+static int copy_chunks(struct copy_job *copy_job, struct sr_snapshot_writer *writer,
                        struct sr_err *err)
 {
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open(copying->reencrypt->store, &reader, err);
+    int status = sr_snapshot_reader_open(copy_job->reencrypt->store, &reader, err);
     while (status == SR_OK && !chunk.last) {
         status = sr_snapshot_reader_next(reader, &chunk, err);
         if (status == SR_LIMIT) {
-            status = sr_clock_sleep(100, copying->reencrypt->stop) ? SR_OK : status;
+            status = sr_clock_sleep(100, copy_job->reencrypt->stop) ? SR_OK : status;
         } else if (status == SR_OK) {
-            status = pace(copying, chunk.data.size) ? sr_snapshot_writer_put(writer, &chunk, err)
+            status = pace(copy_job, chunk.data.size) ? sr_snapshot_writer_put(writer, &chunk, err)
                                                     : sr_err_set(err, SR_CLOSED, "the node stops");
         }
     }
     sr_snapshot_reader_close(reader);
-    copying->total = copying->done;
+    copy_job->total = copy_job->done;
     return status;
 }
 
 static void *copy_main(void *arg)
 {
-    struct copying *copying = arg;
+    struct copy_job *copy_job = arg;
     struct sr_snapshot_writer *writer = NULL;
     pthread_setname_np(pthread_self(), "sr-reseal");
     sr_background_thread();
-    int status = sr_snapshot_writer_open(&copying->options, &writer, copying->err);
-    status = status == SR_OK ? copy_chunks(copying, writer, copying->err) : status;
-    copying->status = status == SR_OK ? sr_snapshot_writer_finish(writer, copying->err) : status;
+    int status = sr_snapshot_writer_open(&copy_job->options, &writer, copy_job->err);
+    status = status == SR_OK ? copy_chunks(copy_job, writer, copy_job->err) : status;
+    copy_job->status = status == SR_OK ? sr_snapshot_writer_finish(writer, copy_job->err) : status;
     sr_snapshot_writer_close(writer);
     return NULL;
 }
@@ -126,8 +126,8 @@ static void *copy_main(void *arg)
 static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_options *store,
                          uint64_t bytes, uint64_t bytes_per_second, struct sr_err *err)
 {
-    struct copying copying = {.reencrypt = reencrypt, .total = bytes, .err = err};
-    copying.options = (struct sr_snapshot_writer_options){
+    struct copy_job copy_job = {.reencrypt = reencrypt, .total = bytes, .err = err};
+    copy_job.options = (struct sr_snapshot_writer_options){
         .dir = store->dir,
         .keyring = store->keyring,
         .cluster_id = store->cluster_id,
@@ -136,18 +136,18 @@ static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_o
         .disk_reserve_bytes = store->disk_reserve_bytes,
         .staged_bytes_max = TRANSACTION_BYTES,
         .throttle = pace,
-        .arg = &copying,
+        .arg = &copy_job,
     };
-    uint64_t least = bytes / COPY_SECONDS_MAX;
-    sr_rate_init(&copying.rate, bytes_per_second > least ? bytes_per_second : least,
+    uint64_t min_rate = bytes / COPY_SECONDS_MAX;
+    sr_rate_init(&copy_job.rate, bytes_per_second > min_rate ? bytes_per_second : min_rate,
                  sr_clock_monotonic_ns());
     pthread_t thread;
-    int number = sr_thread_start(&thread, copy_main, &copying);
+    int number = sr_thread_start(&thread, copy_main, &copy_job);
     if (number == 0) {
         pthread_join(thread, NULL);
     }
-    sr_rate_close(&copying.rate);
-    return number == 0 ? copying.status : sr_err_errno(err, SR_AGAIN, number, "start a thread");
+    sr_rate_close(&copy_job.rate);
+    return number == 0 ? copy_job.status : sr_err_errno(err, SR_AGAIN, number, "start a thread");
 }
 
 int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config, struct sr_err *err)
@@ -193,40 +193,40 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
 /* ---- The log ---- */
 
 /* Where the copy began to catch up, and how long it has rested since. */
-struct following {
+struct catch_up {
     uint64_t copy_index;
     uint64_t state_index;
-    uint64_t began_ns;
-    uint64_t rested_ns;
+    uint64_t started_ns;
+    uint64_t slept_ns;
 };
 
 /* At full speed the copy would take processors and disk from the clients. So it rests while it is
  * faster than the state by more than a half, and has worked for more than an eighth of the time. It
  * does not rest in the second half of the time that it is given. */
-static void rest(const struct sr_reencrypt *reencrypt, struct following *following)
+static void throttle(const struct sr_reencrypt *reencrypt, struct catch_up *catch_up)
 {
-    uint64_t done = sr_store_applied_index(reencrypt->copy) - following->copy_index;
+    uint64_t done = sr_store_applied_index(reencrypt->copy) - catch_up->copy_index;
     uint64_t now_ns = sr_clock_monotonic_ns();
-    while (now_ns - following->began_ns < FOLLOW_NS_MAX / 2 &&
-           2 * done > 3 * (sr_store_applied_index(reencrypt->store) - following->state_index) &&
-           following->rested_ns < (now_ns - following->began_ns) / 8 * 7 &&
+    while (now_ns - catch_up->started_ns < CATCH_UP_NS_MAX / 2 &&
+           2 * done > 3 * (sr_store_applied_index(reencrypt->store) - catch_up->state_index) &&
+           catch_up->slept_ns < (now_ns - catch_up->started_ns) / 8 * 7 &&
            sr_clock_sleep(1, reencrypt->stop)) {
         uint64_t before_ns = now_ns;
         now_ns = sr_clock_monotonic_ns();
-        following->rested_ns += now_ns - before_ns;
+        catch_up->slept_ns += now_ns - before_ns;
     }
 }
 
 int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
-    struct following following = {.copy_index = sr_store_applied_index(reencrypt->copy),
+    struct catch_up catch_up = {.copy_index = sr_store_applied_index(reencrypt->copy),
                                   .state_index = sr_store_applied_index(reencrypt->store),
-                                  .began_ns = sr_clock_monotonic_ns()};
-    uint64_t until_ns = following.began_ns + FOLLOW_NS_MAX;
+                                  .started_ns = sr_clock_monotonic_ns()};
+    uint64_t until_ns = catch_up.started_ns + CATCH_UP_NS_MAX;
     while (!atomic_load(reencrypt->stop)) {
         uint64_t now_ns = sr_clock_monotonic_ns();
         uint64_t applied = sr_store_applied_index(reencrypt->store);
-        uint64_t last = sr_store_applied_index(reencrypt->copy) + SLICE_ENTRIES;
+        uint64_t last = sr_store_applied_index(reencrypt->copy) + BATCH_ENTRIES;
         bool durably = now_ns - reencrypt->flushed_ns > SR_FLUSH_INTERVAL_MS * MS_NS;
         int status = sr_entries_replay(reencrypt->copy, reencrypt->log, last < applied ? last : applied,
                                        durably, err);
@@ -245,7 +245,7 @@ int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
         if (now_ns > until_ns) {
             return sr_err_set(err, SR_TIMEOUT, "clients write faster than the copy can follow");
         }
-        rest(reencrypt, &following);
+        throttle(reencrypt, &catch_up);
     }
     return sr_err_set(err, SR_CLOSED, "the node stops");
 }
@@ -292,7 +292,7 @@ int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
         if (status == SR_OK) {
             shred_subjects(reencrypt);
         }
-        status = status == SR_OK ? sr_copy_remove_slowly(path, reencrypt->stop, err) : status;
+        status = status == SR_OK ? sr_tree_remove_slowly(path, reencrypt->stop, err) : status;
     }
     if (status == SR_OK) {
         sr_consensus_hold(reencrypt->consensus, 0);

@@ -34,12 +34,12 @@ int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err)
 }
 
 /* Note what keeps keys of @kind from changing, and log it once. */
-static void set_obstacle(struct sr_rotation *rotation, enum sr_key_kind kind, int status,
+static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int status,
                          const struct sr_err *err)
 {
     pthread_mutex_lock(&rotation->mutex);
-    bool is_new = status != SR_OK && strcmp(rotation->obstacles[kind].text, err->text) != 0;
-    rotation->obstacles[kind] = status == SR_OK ? (struct sr_err){0} : *err;
+    bool is_new = status != SR_OK && strcmp(rotation->blockers[kind].text, err->text) != 0;
+    rotation->blockers[kind] = status == SR_OK ? (struct sr_err){0} : *err;
     pthread_mutex_unlock(&rotation->mutex);
     if (is_new && !atomic_load(&rotation->stop)) {
         sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "keys", "a change of keys waits",
@@ -57,38 +57,38 @@ static void await_level(struct sr_rotation *rotation)
     }
 }
 
-int sr_rotation_change(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
+int sr_rotation_rotate(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
                        struct sr_err *err)
 {
     sr_check(kind <= SR_BACKUP_SECRET_KEY);
-    pthread_mutex_lock(&rotation->changing);
+    pthread_mutex_lock(&rotation->rotate_mutex);
     await_level(rotation);
     int status = atomic_load(&rotation->stop) ? sr_rotation_outcome(SR_API_STOPPED, err)
                  : kind == SR_MASTER_KEY      ? sr_master_key_rewrap(rotation, actor, err)
                  : kind == SR_DATA_KEY        ? sr_data_key_rotate(rotation, actor, err)
                                               : sr_backup_secret_rotate(rotation, actor, err);
-    pthread_mutex_unlock(&rotation->changing);
+    pthread_mutex_unlock(&rotation->rotate_mutex);
     if (status == SR_OK) {
-        set_obstacle(rotation, kind, status, err);
+        set_blocker(rotation, kind, status, err);
     }
     return status;
 }
 
 /* ---- The thread ---- */
 
-static int change_if_due(struct sr_rotation *rotation, enum sr_key_kind kind, struct sr_err *err)
+static int rotate_if_due(struct sr_rotation *rotation, enum sr_key_kind kind, struct sr_err *err)
 {
     return sr_rotation_is_due(rotation, kind)
-               ? sr_rotation_change(rotation, kind, rotation->config->name, err)
+               ? sr_rotation_rotate(rotation, kind, rotation->config->name, err)
                : SR_OK;
 }
 
-static int tend_data(struct sr_rotation *rotation, struct sr_err *err)
+static int maintain_data_key(struct sr_rotation *rotation, struct sr_err *err)
 {
-    struct sr_keyring_facts facts;
-    sr_keyring_facts(rotation->options.dir->keyring, &facts);
-    return facts.count > 1 ? sr_data_key_step(rotation, err)
-                           : change_if_due(rotation, SR_DATA_KEY, err);
+    struct sr_keyring_metadata info;
+    sr_keyring_metadata(rotation->options.dir->keyring, &info);
+    return info.count > 1 ? sr_data_key_step(rotation, err)
+                           : rotate_if_due(rotation, SR_DATA_KEY, err);
 }
 
 static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *err)
@@ -99,62 +99,62 @@ static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *e
         return SR_OK;
     }
     int status = sr_backup_secret_backfill_time(rotation, err);
-    return status == SR_OK ? change_if_due(rotation, SR_BACKUP_SECRET_KEY, err) : status;
+    return status == SR_OK ? rotate_if_due(rotation, SR_BACKUP_SECRET_KEY, err) : status;
 }
 
 /* What is done again and again for one kind of key. */
-struct duty {
-    int (*tend)(struct sr_rotation *rotation, struct sr_err *err);
-    uint64_t every_ms;
+struct task {
+    int (*run)(struct sr_rotation *rotation, struct sr_err *err);
+    uint64_t interval_ms;
     uint64_t pause_ms;
     uint64_t done_ms;
 };
 
-static void do_duty(struct sr_rotation *rotation, enum sr_key_kind kind, struct duty *duty)
+static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct task *task)
 {
     struct sr_err err = {0};
     pthread_mutex_lock(&rotation->mutex);
-    if (rotation->obstacles[kind].text[0] == 0) {
-        duty->pause_ms = duty->every_ms; /* also after a change on request */
+    if (rotation->blockers[kind].text[0] == 0) {
+        task->pause_ms = task->interval_ms; /* also after a change on request */
     }
     pthread_mutex_unlock(&rotation->mutex);
-    if (sr_rotation_now_ms() - duty->done_ms < duty->pause_ms) {
+    if (sr_rotation_now_ms() - task->done_ms < task->pause_ms) {
         return;
     }
-    int status = duty->tend(rotation, &err);
-    set_obstacle(rotation, kind, status, &err);
-    uint64_t longer_ms = 2 * duty->pause_ms + SECOND_MS;
-    duty->pause_ms = status == SR_AGAIN         ? duty->every_ms
+    int status = task->run(rotation, &err);
+    set_blocker(rotation, kind, status, &err);
+    uint64_t longer_ms = 2 * task->pause_ms + SECOND_MS;
+    task->pause_ms = status == SR_AGAIN         ? task->interval_ms
                      : longer_ms < PAUSE_MS_MAX ? longer_ms
                                                 : PAUSE_MS_MAX;
-    duty->done_ms = sr_rotation_now_ms();
+    task->done_ms = sr_rotation_now_ms();
 }
 
 static void save_uses(struct sr_rotation *rotation)
 {
-    pthread_mutex_lock(&rotation->changing);
+    pthread_mutex_lock(&rotation->rotate_mutex);
     sr_uses_save(rotation);
-    pthread_mutex_unlock(&rotation->changing);
+    pthread_mutex_unlock(&rotation->rotate_mutex);
 }
 
 static void *rotation_main(void *arg)
 {
     struct sr_rotation *rotation = arg;
-    struct duty duties[] = {[SR_MASTER_KEY] = {.tend = sr_master_key_tend, .every_ms = SECOND_MS},
-                            [SR_DATA_KEY] = {.tend = tend_data,
+    struct task tasks[] = {[SR_MASTER_KEY] = {.run = sr_master_key_maintain, .interval_ms = SECOND_MS},
+                            [SR_DATA_KEY] = {.run = maintain_data_key,
                                              .pause_ms = PAUSE_MS_MAX,
                                              .done_ms = rotation->started_ms},
-                            [SR_BACKUP_SECRET_KEY] = {.tend = maintain_backup_secret, .every_ms = SECOND_MS}};
+                            [SR_BACKUP_SECRET_KEY] = {.run = maintain_backup_secret, .interval_ms = SECOND_MS}};
     uint64_t saved_ms = rotation->started_ms;
     struct sr_err err;
     (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step meets an error again */
     while (!rotation->is_reencrypted && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
-        sr_turn_end(rotation);
-        bool copy_is_taken = sr_defragment_step(rotation);
+        sr_rotation_release_lock(rotation);
+        bool is_defragmenting = sr_defragment_step(rotation);
         for (enum sr_key_kind kind = SR_MASTER_KEY;
              kind <= SR_BACKUP_SECRET_KEY && !rotation->is_reencrypted; kind++) {
-            if (kind != SR_DATA_KEY || !copy_is_taken) {
-                do_duty(rotation, kind, &duties[kind]);
+            if (kind != SR_DATA_KEY || !is_defragmenting) {
+                run_task(rotation, kind, &tasks[kind]);
             }
         }
         if (sr_rotation_now_ms() - saved_ms > MINUTE_MS) {
@@ -177,16 +177,16 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     struct sr_rotation *rotation = sr_zalloc(sizeof(*rotation));
     rotation->options = *options;
     rotation->started_ms = sr_rotation_now_ms();
-    rotation->forget_index = sr_raftlog_last_retired_key_index(options->log);
+    rotation->truncate_index = sr_raftlog_last_retired_key_index(options->log);
     rotation->reencrypt = (struct sr_reencrypt){.dir = options->dir,
                                           .store = options->store,
                                           .log = options->log,
                                           .consensus = options->consensus,
                                           .stop = &rotation->stop};
-    pthread_mutex_init(&rotation->changing, NULL);
+    pthread_mutex_init(&rotation->rotate_mutex, NULL);
     pthread_mutex_init(&rotation->mutex, NULL);
     sr_rotation_configure(rotation, config);
-    rotation->obstacles[SR_DATA_KEY] = install_failure;
+    rotation->blockers[SR_DATA_KEY] = install_failure;
     install_failure = (struct sr_err){0};
     sr_uses_load(rotation);
     sr_check(sr_thread_start(&rotation->thread, rotation_main, rotation) == 0);
@@ -194,9 +194,9 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     return rotation;
 }
 
-void sr_rotation_serves(struct sr_rotation *rotation)
+void sr_rotation_set_serving(struct sr_rotation *rotation)
 {
-    rotation->serves_ms = sr_rotation_now_ms();
+    rotation->serving_since_ms = sr_rotation_now_ms();
 }
 
 void sr_rotation_stop(struct sr_rotation *rotation)
@@ -204,8 +204,8 @@ void sr_rotation_stop(struct sr_rotation *rotation)
     if (rotation != NULL) {
         atomic_store(&rotation->stop, true);
         pthread_join(rotation->thread, NULL);
-        pthread_mutex_lock(&rotation->changing); /* a change on request may still run */
-        pthread_mutex_unlock(&rotation->changing);
+        pthread_mutex_lock(&rotation->rotate_mutex); /* a change on request may still run */
+        pthread_mutex_unlock(&rotation->rotate_mutex);
     }
 }
 
@@ -228,7 +228,7 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
         }
     }
     sr_store_close(rotation->reencrypt.copy);
-    pthread_mutex_destroy(&rotation->changing);
+    pthread_mutex_destroy(&rotation->rotate_mutex);
     pthread_mutex_destroy(&rotation->mutex);
     sr_free(rotation);
 }

@@ -33,7 +33,7 @@ struct sr_rotation_options {
 struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
                                       const struct sr_config *config);
 /* The node serves on all its ports: its turn may end. */
-void sr_rotation_serves(struct sr_rotation *rotation);
+void sr_rotation_set_serving(struct sr_rotation *rotation);
 /* Go on with @config, which outlives the rotation. Reads files. Any thread but a loop. */
 void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config *config);
 /* End the thread, and refuse changes. After the proposer has stopped, and before the controller and
@@ -46,7 +46,7 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy);
 /* Change the master key, the data key or the archive secret, in the name of @actor. Returns when
  * the new key is in use. SR_NOT_FOUND: the source has no new master key. SR_KEY: the source failed.
  * SR_REJECTED, SR_AGAIN, SR_IO, SR_NO_SPACE. Blocks. Any thread but a loop. */
-int sr_rotation_change(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
+int sr_rotation_rotate(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
                        struct sr_err *err);
 /* The keys as they are now; release the list with sr_free. Does not block. Any thread. */
 struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation);

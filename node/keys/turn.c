@@ -11,12 +11,12 @@
 
 /* The lock is kept this long after a start, while clients reconnect. It is also kept this long
  * after it was acquired, so that a drain has time to begin. */
-#define SETTLE_MS 2000
+#define LOCK_HOLD_MS_MIN 2000
 /* A member that has not come back by then counts as any other that is down. It is longer than any
  * client.drain_timeout_ms. */
-#define TURN_MS_MAX ((uint64_t)15 * 60 * 1000)
+#define LOCK_HOLD_MS_MAX ((uint64_t)15 * 60 * 1000)
 /* The leader tells each second how far the members are. */
-#define NEWS_MS_MAX 2000
+#define PROGRESS_AGE_MS_MAX 2000
 
 static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member,
                    struct sr_err *err)
@@ -32,79 +32,79 @@ static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member
 
 /* The rule of a drain holds. But if all members are healthy, no better time will come: a cluster of
  * one or two pauses. */
-static int check_spare(struct sr_rotation *rotation, const Strongroom__Membership *record,
+static int check_safe_to_restart(struct sr_rotation *rotation, const Strongroom__Membership *membership,
                        struct sr_err *err)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     struct sr_zone_member members[SR_MEMBERS_MAX];
-    char sentence[SR_RULE_TEXT_MAX];
+    char reason[SR_RULE_TEXT_MAX];
     uint64_t self = rotation->options.dir->member_id;
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
-    if (age_ms > NEWS_MS_MAX || sr_cluster_member(record, self) == NULL) {
+    if (age_ms > PROGRESS_AGE_MS_MAX || sr_cluster_member(membership, self) == NULL) {
         return sr_err_set(err, SR_AGAIN, "no leader tells how the members are");
     }
-    if (sr_removal_is_pending(record, progress, count)) {
+    if (sr_removal_is_pending(membership, progress, count)) {
         return sr_rotation_outcome(SR_API_MEMBER_LEAVING, err);
     }
-    sr_restart_lock_health(record, progress, count, self, members);
+    sr_restart_lock_health(membership, progress, count, self, members);
     bool all_healthy = true;
-    for (size_t i = 0; i < record->n_members; i++) {
+    for (size_t i = 0; i < membership->n_members; i++) {
         if (members[i].id == self && !members[i].healthy) {
             return sr_err_set(err, SR_AGAIN, "this node has to catch up first");
         }
         all_healthy = all_healthy && (members[i].healthy || !members[i].voter);
     }
     if (!all_healthy &&
-        sr_rules_judge(members, record->n_members, SR_ACTION_DRAIN, self, "",
-                       (int)rotation->config->cluster.zones_min, sentence) != SR_RULE_NONE) {
-        return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", sentence);
+        sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
+                       (int)rotation->config->cluster.zones_min, reason) != SR_RULE_NONE) {
+        return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", reason);
     }
     return SR_OK;
 }
 
 /* Get the membership, which the caller frees, and record when its epoch was first seen. */
-static int read_record(struct sr_rotation *rotation, Strongroom__Membership **ret,
+static int read_membership(struct sr_rotation *rotation, Strongroom__Membership **ret,
                        struct sr_err *err)
 {
     int status = sr_store_membership(rotation->options.store, ret, err);
-    if (status == SR_OK && (*ret)->epoch != rotation->turn_epoch) {
-        rotation->turn_epoch = (*ret)->epoch;
-        rotation->turn_since_ms = sr_rotation_now_ms();
+    if (status == SR_OK && (*ret)->epoch != rotation->lock_epoch) {
+        rotation->lock_epoch = (*ret)->epoch;
+        rotation->lock_since_ms = sr_rotation_now_ms();
     }
     return status;
 }
 
-/* SR_OK: this node may stop, according to the membership at rotation->turn_epoch. */
+/* SR_OK: this node may stop, according to the membership at rotation->lock_epoch. */
 static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
 {
-    Strongroom__Membership *record = NULL;
-    int status = read_record(rotation, &record, err);
+    Strongroom__Membership *membership = NULL;
+    int status = read_membership(rotation, &membership, err);
     if (status != SR_OK) {
         return status;
     }
     const Strongroom__MemberInfo *holder =
-        sr_restart_lock_holder(record, rotation->options.dir->member_id);
+        sr_restart_lock_holder(membership, rotation->options.dir->member_id);
     if (atomic_load(rotation->options.stopping)) {
         status = sr_rotation_outcome(SR_API_STOPPED, err);
-    } else if (holder != NULL && sr_rotation_now_ms() - rotation->turn_since_ms < TURN_MS_MAX) {
+    } else if (holder != NULL && sr_rotation_now_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
         status = sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
     } else {
         status = sr_rotation_check_level(rotation, err) == SR_OK
-                     ? check_spare(rotation, record, err)
+                     ? check_safe_to_restart(rotation, membership, err)
                      : SR_AGAIN;
     }
-    strongroom__membership__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     return status;
 }
 
-int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err)
+int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, struct sr_err *err)
 {
     int status = check_restart(rotation, err);
-    if (status != SR_OK || !take) {
+    if (status != SR_OK || !acquire) {
         return status;
     }
-    status = propose(rotation, rotation->turn_epoch, rotation->options.dir->member_id, err);
+    status = propose(rotation, rotation->lock_epoch, rotation->options.dir->member_id, err);
     if (status != SR_OK) {
         return status;
     }
@@ -121,25 +121,25 @@ static bool is_caught_up(const struct sr_rotation *rotation)
     size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
     for (size_t i = 0; i < count; i++) {
         if (progress[i].id == rotation->options.dir->member_id) {
-            return progress[i].caught_up && age_ms <= NEWS_MS_MAX;
+            return progress[i].caught_up && age_ms <= PROGRESS_AGE_MS_MAX;
         }
     }
     return false;
 }
 
-void sr_turn_end(struct sr_rotation *rotation)
+void sr_rotation_release_lock(struct sr_rotation *rotation)
 {
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     struct sr_err err;
-    if (read_record(rotation, &record, &err) != SR_OK) {
+    if (read_membership(rotation, &membership, &err) != SR_OK) {
         return;
     }
     uint64_t now_ms = sr_rotation_now_ms();
-    rotation->has_turn = record->restarting == rotation->options.dir->member_id;
-    if (rotation->has_turn && !atomic_load(rotation->options.stopping) && is_caught_up(rotation) &&
-        rotation->serves_ms != 0 && now_ms >= rotation->serves_ms + SETTLE_MS &&
-        now_ms >= rotation->turn_since_ms + SETTLE_MS) {
-        (void)propose(rotation, record->epoch, 0, &err); /* or in the next round */
+    rotation->has_restart_lock = membership->restarting == rotation->options.dir->member_id;
+    if (rotation->has_restart_lock && !atomic_load(rotation->options.stopping) && is_caught_up(rotation) &&
+        rotation->serving_since_ms != 0 && now_ms >= rotation->serving_since_ms + LOCK_HOLD_MS_MIN &&
+        now_ms >= rotation->lock_since_ms + LOCK_HOLD_MS_MIN) {
+        (void)propose(rotation, membership->epoch, 0, &err); /* or in the next round */
     }
-    strongroom__membership__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
 }

@@ -51,7 +51,7 @@ int sr_address_split(const char *text, char ret_host[SR_HOST_TEXT_MAX], char ret
     return SR_OK;
 }
 
-static int look_up(const char *text, int flags, struct sockaddr_storage *ret_address,
+static int resolve(const char *text, int flags, struct sockaddr_storage *ret_address,
                    struct sr_err *err)
 {
     char host[SR_HOST_TEXT_MAX];
@@ -78,12 +78,12 @@ static int look_up(const char *text, int flags, struct sockaddr_storage *ret_add
 
 int sr_address_resolve(const char *text, struct sockaddr_storage *ret_address, struct sr_err *err)
 {
-    return look_up(text, 0, ret_address, err);
+    return resolve(text, 0, ret_address, err);
 }
 
 int sr_address_numeric(const char *text, struct sockaddr_storage *ret_address, struct sr_err *err)
 {
-    return look_up(text, AI_NUMERICHOST, ret_address, err);
+    return resolve(text, AI_NUMERICHOST, ret_address, err);
 }
 
 void sr_address_format(const struct sockaddr *address, char out[SR_ADDRESS_TEXT_MAX])

@@ -38,7 +38,7 @@ int blocking_check(struct sr_blocking *blocking, struct sr_err *err)
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
     }
     if (blocking->tls != NULL &&
-        sr_tls_review(blocking->ssl, &blocking->review) >= SR_TLS_CA_DROPPED) {
+        sr_tls_revalidate(blocking->ssl, &blocking->validation) >= SR_TLS_CA_DROPPED) {
         blocking->is_broken = true;
         return sr_err_set(err, SR_NETWORK,
                           "the certificate of the other side is no longer trusted");
@@ -73,7 +73,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
     }
 }
 
-int blocking_wait_or_explain(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
+int blocking_wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
                              struct sr_err *err)
 {
     int failed = errno;
@@ -90,7 +90,7 @@ int blocking_wait_or_explain(struct sr_blocking *blocking, int done, uint64_t de
         return failed == 0 ? sr_err_set(err, SR_NETWORK, "the other side hung up")
                            : sr_err_errno(err, SR_NETWORK, failed, "connection");
     }
-    return sr_tls_explain(blocking->ssl, blocking->server_name, err);
+    return sr_tls_describe_error(blocking->ssl, blocking->server_name, err);
 }
 
 /* ---- Connecting ---- */
@@ -187,7 +187,7 @@ static int expect_server_name(struct sr_blocking *blocking, const struct sr_bloc
     return SR_OK;
 }
 
-static int shake_hands(struct sr_blocking *blocking, const struct sr_blocking_target *target,
+static int do_handshake(struct sr_blocking *blocking, const struct sr_blocking_target *target,
                        struct sr_tls *tls, uint64_t deadline_ms, struct sr_err *err)
 {
     blocking->ssl = sr_tls_session(tls);
@@ -201,7 +201,7 @@ static int shake_hands(struct sr_blocking *blocking, const struct sr_blocking_ta
         if (done == 1) {
             return sr_tls_check_peer(blocking->ssl, tls, blocking->server_name, err);
         }
-        status = blocking_wait_or_explain(blocking, done, deadline_ms, err);
+        status = blocking_wait_or_fail(blocking, done, deadline_ms, err);
     }
     return status;
 }
@@ -218,7 +218,7 @@ int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *
     blocking->is_broken = true; /* before the handshake is done there is nobody to say goodbye to */
     int status = connect_by_name(blocking, target->address, deadline_ms, err);
     if (status == SR_OK) {
-        status = shake_hands(blocking, target, tls, deadline_ms, err);
+        status = do_handshake(blocking, target, tls, deadline_ms, err);
     }
     if (status != SR_OK) {
         sr_blocking_close(blocking);
@@ -260,7 +260,7 @@ int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsig
         int done = SSL_read_ex(blocking->ssl, (char *)out + filled, size - filled, &got);
         filled += got;
         int status = done == 1 ? blocking_check(blocking, err)
-                               : blocking_wait_or_explain(blocking, done, deadline_ms, err);
+                               : blocking_wait_or_fail(blocking, done, deadline_ms, err);
         if (status != SR_OK) {
             return status;
         }
@@ -276,14 +276,14 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
     while (sent < size) {
         /* One record at a time: when OpenSSL has begun one, it must get the same bytes again. */
         size_t left = size - sent;
-        size_t piece = left < SSL3_RT_MAX_PLAIN_LENGTH ? left : SSL3_RT_MAX_PLAIN_LENGTH;
+        size_t chunk = left < SSL3_RT_MAX_PLAIN_LENGTH ? left : SSL3_RT_MAX_PLAIN_LENGTH;
         size_t taken = 0;
         errno = 0;
         ERR_clear_error();
-        int done = SSL_write_ex(blocking->ssl, (const char *)data + sent, piece, &taken);
+        int done = SSL_write_ex(blocking->ssl, (const char *)data + sent, chunk, &taken);
         sent += taken;
         int status = done == 1 ? blocking_check(blocking, err)
-                               : blocking_wait_or_explain(blocking, done, deadline_ms, err);
+                               : blocking_wait_or_fail(blocking, done, deadline_ms, err);
         if (status != SR_OK) {
             return status;
         }
@@ -308,7 +308,7 @@ const char *sr_blocking_address(const struct sr_blocking *blocking)
 
 /* End so that what we sent last arrives. Closing a socket with unread input would send a reset,
  * and the reset can overtake our data. So read on until the other side closes too. */
-static void say_goodbye(struct sr_blocking *blocking)
+static void shut_down(struct sr_blocking *blocking)
 {
     ERR_clear_error();
     if (SSL_shutdown(blocking->ssl) < 0 || shutdown(blocking->fd, SHUT_WR) != 0) {
@@ -330,7 +330,7 @@ void sr_blocking_close(struct sr_blocking *blocking)
         return;
     }
     if (!blocking->is_broken) {
-        say_goodbye(blocking);
+        shut_down(blocking);
     }
     ERR_clear_error();
     SSL_free(blocking->ssl);

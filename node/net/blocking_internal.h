@@ -15,7 +15,7 @@ struct sr_blocking {
     int fd;
     SSL *ssl;
     struct sr_tls *tls; /* set when the handshake is done */
-    struct tls_review review;
+    struct tls_validation validation;
     const atomic_bool *stop;
     bool is_broken;
     char server_name[SR_HOST_TEXT_MAX];
@@ -26,7 +26,7 @@ struct sr_blocking {
 int blocking_check(struct sr_blocking *blocking, struct sr_err *err);
 /* An SSL call returned @done, which is not success. SR_OK: the socket is ready, try again.
  * Otherwise @err says why the call failed. */
-int blocking_wait_or_explain(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
+int blocking_wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
                              struct sr_err *err);
 
 #endif

@@ -11,7 +11,7 @@
 #include "node/net/blocking_internal.h"
 
 /* The bytes of one direction. */
-struct lane {
+struct direction {
     uint8_t data[SSL3_RT_MAX_PLAIN_LENGTH];
     size_t sent;
     size_t size;
@@ -20,8 +20,8 @@ struct lane {
 struct relay {
     struct sr_blocking *blocking;
     int fd;
-    struct lane up;   /* to the TLS side */
-    struct lane down; /* from it */
+    struct direction up;   /* to the TLS side */
+    struct direction down; /* from it */
     bool has_ended;
     /* Of one round: */
     bool has_moved;
@@ -42,7 +42,7 @@ static int handle_tls_result(struct relay *relay, int done, struct sr_err *err)
     } else if (what == SSL_ERROR_ZERO_RETURN) {
         relay->has_ended = true;
     } else {
-        return blocking_wait_or_explain(relay->blocking, done, 0, err);
+        return blocking_wait_or_fail(relay->blocking, done, 0, err);
     }
     return SR_OK;
 }
@@ -64,32 +64,32 @@ static size_t handle_plain_result(struct relay *relay, ssize_t result, short eve
 
 static int move_up(struct relay *relay, struct sr_err *err)
 {
-    struct lane *lane = &relay->up;
-    if (lane->size == 0) {
-        lane->size = handle_plain_result(relay, recv(relay->fd, lane->data, sizeof(lane->data), 0), POLLIN);
+    struct direction *direction = &relay->up;
+    if (direction->size == 0) {
+        direction->size = handle_plain_result(relay, recv(relay->fd, direction->data, sizeof(direction->data), 0), POLLIN);
     }
-    if (lane->size == 0) {
+    if (direction->size == 0) {
         return SR_OK;
     }
     errno = 0;
     ERR_clear_error();
-    int done = SSL_write_ex(relay->blocking->ssl, lane->data, lane->size, &lane->sent);
-    lane->size = done == 1 ? 0 : lane->size; /* OpenSSL takes all or nothing */
+    int done = SSL_write_ex(relay->blocking->ssl, direction->data, direction->size, &direction->sent);
+    direction->size = done == 1 ? 0 : direction->size; /* OpenSSL takes all or nothing */
     return handle_tls_result(relay, done, err);
 }
 
 static int move_down(struct relay *relay, struct sr_err *err)
 {
-    struct lane *lane = &relay->down;
-    if (lane->sent == lane->size) {
-        lane->sent = lane->size = 0;
+    struct direction *direction = &relay->down;
+    if (direction->sent == direction->size) {
+        direction->sent = direction->size = 0;
         errno = 0;
         ERR_clear_error();
-        int done = SSL_read_ex(relay->blocking->ssl, lane->data, sizeof(lane->data), &lane->size);
+        int done = SSL_read_ex(relay->blocking->ssl, direction->data, sizeof(direction->data), &direction->size);
         return handle_tls_result(relay, done, err);
     }
-    ssize_t sent = send(relay->fd, lane->data + lane->sent, lane->size - lane->sent, MSG_NOSIGNAL);
-    lane->sent += handle_plain_result(relay, sent, POLLOUT);
+    ssize_t sent = send(relay->fd, direction->data + direction->sent, direction->size - direction->sent, MSG_NOSIGNAL);
+    direction->sent += handle_plain_result(relay, sent, POLLOUT);
     return SR_OK;
 }
 

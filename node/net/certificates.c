@@ -18,7 +18,7 @@
 #define POLL_INTERVAL_MS     5000
 #define DAY_S             86400
 #define WARNING_DAYS      30
-#define LIST_WARNING_DAYS 2 /* many CAs write lists for a week */
+#define CRL_WARNING_DAYS 2 /* many CAs write lists for a week */
 
 struct port {
     struct sr_tls_port *tls;
@@ -84,7 +84,7 @@ size_t sr_certificates_expiries(const struct sr_certificates *certificates,
         out[count++] = describe_expiry(name, "own", expiries.own, WARNING_DAYS);
         out[count++] = describe_expiry(name, "ca", expiries.ca, WARNING_DAYS);
         if (expiries.crl.not_after != INT64_MAX) {
-            out[count++] = describe_expiry(name, "crl", expiries.crl, LIST_WARNING_DAYS);
+            out[count++] = describe_expiry(name, "crl", expiries.crl, CRL_WARNING_DAYS);
         }
     }
     return count;
@@ -93,8 +93,8 @@ size_t sr_certificates_expiries(const struct sr_certificates *certificates,
 bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
                             char out[SR_CERTIFICATE_WARNING_BYTES])
 {
-    bool is_list = strcmp(expiry->kind, "crl") == 0;
-    const char *which = is_list                        ? "revocation list"
+    bool is_crl = strcmp(expiry->kind, "crl") == 0;
+    const char *which = is_crl                        ? "revocation list"
                         : strcmp(expiry->kind, "ca") == 0 ? "CA certificate"
                                                        : "certificate";
     if (!expiry->needs_renewal) {
@@ -137,7 +137,7 @@ static void warn_daily(struct sr_certificates *certificates)
 /* ---- Changing ---- */
 
 /* Only the admin port can fail. */
-static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
+static int install_bundle(struct sr_certificates *certificates, enum sr_port which,
                        struct sr_tls_bundle *bundle, bool *ret_changed, struct sr_err *err)
 {
     struct port *port = &certificates->ports[which];
@@ -157,8 +157,8 @@ static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
         sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
                sr_port_name(which), days_until(sr_tls_bundle_expiry(bundle).own.not_after));
     }
-    if (changed && certificates->owner.on_taken != NULL) {
-        certificates->owner.on_taken(certificates->owner.arg, which, bundle);
+    if (changed && certificates->owner.on_reloaded != NULL) {
+        certificates->owner.on_reloaded(certificates->owner.arg, which, bundle);
     }
     *ret_changed = changed;
     return SR_OK;
@@ -179,7 +179,7 @@ int sr_certificates_replace(struct sr_certificates *certificates,
     }
     for (int i = SR_PORT_ADMIN; i >= 0 && status == SR_OK; i--) {
         if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
-            status = take_bundle(certificates, (enum sr_port)i, bundles[i], &ret_changed[i], err);
+            status = install_bundle(certificates, (enum sr_port)i, bundles[i], &ret_changed[i], err);
         }
     }
     pthread_mutex_unlock(&certificates->changing);
@@ -197,7 +197,7 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
     bool is_current = !sr_tls_bundle_is_stale(old) ||
                       (sr_tls_bundle_load(sr_tls_bundle_files(old), &fresh, &err) == SR_OK &&
                        sr_tls_bundle_check_switch(old, fresh, false, &err) == SR_OK &&
-                       take_bundle(certificates, which, fresh, &(bool){false}, &err) == SR_OK);
+                       install_bundle(certificates, which, fresh, &(bool){false}, &err) == SR_OK);
     port->has_rejected = !is_current;
     if (!is_current && strcmp(err.text, port->last_error) != 0) {
         (void)snprintf(port->last_error, sizeof(port->last_error), "%s", err.text);
@@ -237,7 +237,7 @@ bool sr_certificates_are_failing(const struct sr_certificates *certificates)
     return is_failing;
 }
 
-void sr_certificates_look(struct sr_certificates *certificates)
+void sr_certificates_poll(struct sr_certificates *certificates)
 {
     pthread_mutex_lock(&certificates->changing);
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
@@ -260,7 +260,7 @@ static void *watch_certificates(void *arg)
     pthread_mutex_lock(&certificates->mutex);
     while (!certificates->is_stopping) {
         pthread_mutex_unlock(&certificates->mutex);
-        sr_certificates_look(certificates);
+        sr_certificates_poll(certificates);
         uint64_t deadline_ns = sr_clock_monotonic_ns() + POLL_INTERVAL_MS * UINT64_C(1000000);
         pthread_mutex_lock(&certificates->mutex);
         while (!certificates->is_stopping &&

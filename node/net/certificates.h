@@ -34,14 +34,14 @@ int sr_certificates_replace(struct sr_certificates *certificates,
                             bool ret_changed[SR_PORT_COUNT], struct sr_err *err);
 /* Read the files that have changed, and take them unless they are worse than those in use. The
  * thread does this. */
-void sr_certificates_look(struct sr_certificates *certificates);
+void sr_certificates_poll(struct sr_certificates *certificates);
 
 struct sr_certificates_owner {
     /* The admin port has another TLS library, and must be told. If this fails, it keeps what it
      * has. */
     int (*renew_admin)(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err);
     /* @port has other content now. NULL: nobody cares. */
-    void (*on_taken)(void *arg, enum sr_port port, const struct sr_tls_bundle *bundle);
+    void (*on_reloaded)(void *arg, enum sr_port port, const struct sr_tls_bundle *bundle);
     void *arg;
 };
 /* Start and stop the thread that watches; each at most once. @owner is copied. */

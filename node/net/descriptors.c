@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The limit is RLIMIT_NOFILE. SR_DESCRIPTORS_KEPT of it, but at most half, are for the node itself.
+ * The limit is RLIMIT_NOFILE. SR_DESCRIPTORS_RESERVED of it, but at most half, are for the node itself.
  */
 #include "node/net/descriptors.h"
 
@@ -13,7 +13,7 @@
 void sr_descriptors_raise(size_t clients)
 {
     struct rlimit limit;
-    rlim_t wanted = clients + SR_DESCRIPTORS_KEPT;
+    rlim_t wanted = clients + SR_DESCRIPTORS_RESERVED;
     sr_check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     if (limit.rlim_cur < wanted) { /* RLIM_INFINITY is the largest number */
         limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
@@ -26,7 +26,7 @@ size_t sr_descriptors_for(size_t clients)
     struct rlimit limit;
     sr_check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     rlim_t kept =
-        limit.rlim_cur / 2 < SR_DESCRIPTORS_KEPT ? limit.rlim_cur / 2 : SR_DESCRIPTORS_KEPT;
+        limit.rlim_cur / 2 < SR_DESCRIPTORS_RESERVED ? limit.rlim_cur / 2 : SR_DESCRIPTORS_RESERVED;
     rlim_t slots = limit.rlim_cur - kept;
     if (slots >= clients) {
         return clients;

@@ -17,7 +17,7 @@
 
 static uint64_t seed;
 
-static void draw_seed(void)
+static void generate_seed(void)
 {
     sr_check(getrandom(&seed, sizeof(seed), 0) == sizeof(seed));
 }
@@ -35,7 +35,7 @@ static uint64_t hash_of(const uint8_t *bytes, size_t size)
 uint16_t sr_host_slot(const struct sockaddr *address)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    sr_check(pthread_once(&once, draw_seed) == 0);
+    sr_check(pthread_once(&once, generate_seed) == 0);
     uint64_t hash = 0;
     if (address->sa_family == AF_INET) {
         struct sockaddr_in in;
@@ -62,25 +62,25 @@ uint16_t sr_host_slot_of(int fd)
 
 /* ---- Places ---- */
 
-/* Whether @guest has to leave before @other, which is older. */
-static bool goes_first(const struct sr_guests *guests, const struct sr_guest *guest,
-                       const struct sr_guest *other)
+/* Whether @handshake has to leave before @other, which is older. */
+static bool evicts_before(const struct sr_handshakes *handshakes, const struct sr_handshake *handshake,
+                       const struct sr_handshake *other)
 {
-    uint16_t held = guests->held[guest->host];
-    uint16_t held_by_other = guests->held[other->host];
+    uint16_t held = handshakes->held[handshake->host];
+    uint16_t held_by_other = handshakes->held[other->host];
     if (held != held_by_other) {
         return held > held_by_other;
     }
-    return other->has_sent_data && !guest->has_sent_data;
+    return other->has_sent_data && !handshake->has_sent_data;
 }
 
 /* The newest quarter is left alone: a guest that came just now may be about to speak. */
-static struct sr_guest *choose_leaving(const struct sr_guests *guests)
+static struct sr_handshake *choose_victim(const struct sr_handshakes *handshakes)
 {
-    struct sr_guest *chosen = guests->oldest;
-    struct sr_guest *at = chosen->next;
-    for (size_t left = guests->count - guests->slots / 4; left > 1; left--, at = at->next) {
-        if (goes_first(guests, at, chosen)) {
+    struct sr_handshake *chosen = handshakes->oldest;
+    struct sr_handshake *at = chosen->next;
+    for (size_t left = handshakes->count - handshakes->slots / 4; left > 1; left--, at = at->next) {
+        if (evicts_before(handshakes, at, chosen)) {
             chosen = at;
         }
     }
@@ -88,45 +88,45 @@ static struct sr_guest *choose_leaving(const struct sr_guests *guests)
 }
 
 /* The kernel knows it even when nobody has read the bytes yet. */
-static bool has_sent_data(const struct sr_guest *guest)
+static bool has_sent_data(const struct sr_handshake *handshake)
 {
     struct tcp_info info = {0};
     socklen_t size = sizeof(info);
-    return getsockopt(guest->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+    return getsockopt(handshake->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
            info.tcpi_bytes_received > 0;
 }
 
-struct sr_guest *sr_guests_enter(struct sr_guests *guests, struct sr_guest *guest)
+struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes, struct sr_handshake *handshake)
 {
-    sr_check(!guest->is_in && guest->host < SR_HOST_SLOTS && guests->slots > 0);
-    struct sr_guest *leaving = NULL;
-    if (guests->count >= guests->slots) {
-        leaving = choose_leaving(guests);
-        while (!leaving->has_sent_data && has_sent_data(leaving)) {
-            leaving->has_sent_data = true;
-            leaving = choose_leaving(guests);
+    sr_check(!handshake->is_pending && handshake->host < SR_HOST_SLOTS && handshakes->slots > 0);
+    struct sr_handshake *victim = NULL;
+    if (handshakes->count >= handshakes->slots) {
+        victim = choose_victim(handshakes);
+        while (!victim->has_sent_data && has_sent_data(victim)) {
+            victim->has_sent_data = true;
+            victim = choose_victim(handshakes);
         }
-        sr_guests_leave(guests, leaving);
+        sr_handshakes_remove(handshakes, victim);
     }
-    guest->is_in = true;
-    guest->next = NULL;
-    guest->previous = guests->newest;
-    *(guests->newest == NULL ? &guests->oldest : &guests->newest->next) = guest;
-    guests->newest = guest;
-    guests->count++;
-    guests->held[guest->host]++;
-    return leaving;
+    handshake->is_pending = true;
+    handshake->next = NULL;
+    handshake->previous = handshakes->newest;
+    *(handshakes->newest == NULL ? &handshakes->oldest : &handshakes->newest->next) = handshake;
+    handshakes->newest = handshake;
+    handshakes->count++;
+    handshakes->held[handshake->host]++;
+    return victim;
 }
 
-void sr_guests_leave(struct sr_guests *guests, struct sr_guest *guest)
+void sr_handshakes_remove(struct sr_handshakes *handshakes, struct sr_handshake *handshake)
 {
-    if (!guest->is_in) {
+    if (!handshake->is_pending) {
         return;
     }
-    sr_check(guests->count > 0 && guests->held[guest->host] > 0);
-    guest->is_in = false;
-    *(guest->previous == NULL ? &guests->oldest : &guest->previous->next) = guest->next;
-    *(guest->next == NULL ? &guests->newest : &guest->next->previous) = guest->previous;
-    guests->count--;
-    guests->held[guest->host]--;
+    sr_check(handshakes->count > 0 && handshakes->held[handshake->host] > 0);
+    handshake->is_pending = false;
+    *(handshake->previous == NULL ? &handshakes->oldest : &handshake->previous->next) = handshake->next;
+    *(handshake->next == NULL ? &handshakes->newest : &handshake->next->previous) = handshake->previous;
+    handshakes->count--;
+    handshakes->held[handshake->host]--;
 }

@@ -23,18 +23,18 @@
 #define SR_HOST_SLOTS 1024
 
 /* Embedded in the connection. */
-struct sr_guest {
-    struct sr_guest *previous; /* older */
-    struct sr_guest *next;
+struct sr_handshake {
+    struct sr_handshake *previous; /* older */
+    struct sr_handshake *next;
     int fd;
     uint16_t host; /* of sr_host_slot */
-    bool is_in;
+    bool is_pending;
     bool has_sent_data; /* it sent something; only looked up when somebody has to leave */
 };
 
-struct sr_guests {
-    struct sr_guest *oldest;
-    struct sr_guest *newest;
+struct sr_handshakes {
+    struct sr_handshake *oldest;
+    struct sr_handshake *newest;
     size_t count;
     size_t slots;
     uint16_t held[SR_HOST_SLOTS]; /* places, by sr_host_slot */
@@ -47,10 +47,10 @@ uint16_t sr_host_slot(const struct sockaddr *address);
 /* The same for the other side of the socket @fd. */
 uint16_t sr_host_slot_of(int fd);
 
-/* Let @guest in; its fd and host must be set. Returns the guest that had to leave for it, which the
+/* Let @handshake in; its fd and host must be set. Returns the guest that had to leave for it, which the
  * caller must close, or NULL. */
-struct sr_guest *sr_guests_enter(struct sr_guests *guests, struct sr_guest *guest);
-/* @guest has shown who it is, or is gone. Does nothing when it has left already. */
-void sr_guests_leave(struct sr_guests *guests, struct sr_guest *guest);
+struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes, struct sr_handshake *handshake);
+/* @handshake has shown who it is, or is gone. Does nothing when it has left already. */
+void sr_handshakes_remove(struct sr_handshakes *handshakes, struct sr_handshake *handshake);
 
 #endif

@@ -16,7 +16,7 @@
 
 #define BACKLOG 512
 /* A bound, so that a storm of new connections does not keep the loop from those it has. */
-#define ACCEPTS_PER_TURN 64
+#define ACCEPTS_PER_ITERATION 64
 /* Out of descriptors: how long to wait for somebody to close one. */
 #define PAUSE_MS 200
 
@@ -52,7 +52,7 @@ static void pause_accepting(struct sr_listener *listener, int errno_value)
 }
 
 /* Only this connection failed, before we could accept it. The next one may be fine. */
-static bool is_of_one_connection(int errno_value)
+static bool is_connection_error(int errno_value)
 {
     return errno_value == EINTR || errno_value == ECONNABORTED || errno_value == EPROTO ||
            errno_value == EPERM || errno_value == ENETDOWN || errno_value == EHOSTUNREACH ||
@@ -64,7 +64,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     struct sr_listener *listener = poll->data;
     (void)events;
     (void)status; /* accept4 says more */
-    for (int i = 0; i < ACCEPTS_PER_TURN && !uv_is_closing((uv_handle_t *)poll); i++) {
+    for (int i = 0; i < ACCEPTS_PER_ITERATION && !uv_is_closing((uv_handle_t *)poll); i++) {
         int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             listener->starved = false;
@@ -74,7 +74,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         if (errno == EAGAIN || errno == EWOULDBLOCK) {
             return;
         }
-        if (!is_of_one_connection(errno)) {
+        if (!is_connection_error(errno)) {
             pause_accepting(listener, errno);
             return;
         }

@@ -19,7 +19,7 @@ static struct slot {
 } slots[SLOTS];
 static _Thread_local struct slot *own;
 
-void sr_pulse_beat(void)
+void sr_loop_heartbeat(void)
 {
     for (size_t i = 0; own == NULL && i < SLOTS; i++) {
         int none = 0;
@@ -32,7 +32,7 @@ void sr_pulse_beat(void)
     }
 }
 
-void sr_pulse_end(void)
+void sr_loop_heartbeat_stop(void)
 {
     if (own != NULL) {
         atomic_store(&own->at_ns, 0);
@@ -55,7 +55,7 @@ static bool waits_for_disk(int thread)
     return waits;
 }
 
-bool sr_pulse_is_missing(uint64_t limit_ns)
+bool sr_loop_heartbeat_is_missing(uint64_t limit_ns)
 {
     for (size_t i = 0; i < SLOTS; i++) {
         uint64_t at_ns = atomic_load(&slots[i].at_ns);

@@ -9,10 +9,10 @@
 #include <stdint.h>
 
 /* The loop of the calling thread turns. It is watched from now on. Call it from a timer. */
-void sr_pulse_beat(void);
+void sr_loop_heartbeat(void);
 /* The loop of the calling thread has ended. A thread that has beaten must call this. */
-void sr_pulse_end(void);
+void sr_loop_heartbeat_stop(void);
 /* Whether a loop has not turned for @limit_ns, and does not wait for a disk. Not on a loop. */
-bool sr_pulse_is_missing(uint64_t limit_ns);
+bool sr_loop_heartbeat_is_missing(uint64_t limit_ns);
 
 #endif

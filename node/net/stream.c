@@ -29,7 +29,7 @@ static void free_stream(struct sr_stream *stream)
     sr_tls_free(stream->tls);
     sr_buf_close(&stream->plain);
     sr_buf_close(&stream->cipher);
-    sr_buf_close(&stream->flying);
+    sr_buf_close(&stream->in_flight);
     sr_buf_close(&stream->held);
     sr_free(stream);
 }
@@ -70,7 +70,7 @@ void stream_abort(struct sr_stream *stream, int status, const char *format, ...)
     stream_close_handles(stream);
 }
 
-void stream_say_goodbye(struct sr_stream *stream, uint64_t timeout_ms)
+void stream_start_shutdown(struct sr_stream *stream, uint64_t timeout_ms)
 {
     if (stream->state >= STREAM_CLOSING) {
         return;
@@ -104,11 +104,11 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     uint64_t now_ms = uv_now(timer->loop);
-    if (stream->state == STREAM_SHAKING && stream->has_sent_data && now_ms < stream->shaken_by_ms) {
-        stream_start_timer(stream, stream->shaken_by_ms - now_ms);
+    if (stream->state == STREAM_HANDSHAKING && stream->has_sent_data && now_ms < stream->handshake_deadline_ms) {
+        stream_start_timer(stream, stream->handshake_deadline_ms - now_ms);
         return;
     }
-    if (stream->state == STREAM_SHAKING) {
+    if (stream->state == STREAM_HANDSHAKING) {
         stream_abort(stream, SR_TIMEOUT, "no TLS handshake in time");
         return;
     }
@@ -179,12 +179,12 @@ struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_t
     uv_tcp_keepalive(&stream->tcp, 1, KEEPALIVE_S);
 
     stream->is_server = true;
-    stream->state = STREAM_SHAKING;
+    stream->state = STREAM_HANDSHAKING;
     stream->ssl = stream_ssl_new(stream);
     stream_start_timer(stream, handshake_timeout_ms < SR_FIRST_BYTE_TIMEOUT_MS
                                    ? handshake_timeout_ms
                                    : SR_FIRST_BYTE_TIMEOUT_MS);
-    stream->shaken_by_ms = uv_now(loop) + handshake_timeout_ms;
+    stream->handshake_deadline_ms = uv_now(loop) + handshake_timeout_ms;
     stream_start_reading(stream);
     return stream;
 }
@@ -202,7 +202,7 @@ static void on_connected(uv_connect_t *request, int status)
     }
     uv_tcp_nodelay(&stream->tcp, 1);
     uv_tcp_keepalive(&stream->tcp, 1, KEEPALIVE_S);
-    stream->state = STREAM_SHAKING;
+    stream->state = STREAM_HANDSHAKING;
     stream_start_reading(stream);
     stream_process(stream);
 }
@@ -266,7 +266,7 @@ void sr_stream_close(struct sr_stream *stream, bool abort)
 {
     if (stream->state == STREAM_OPEN && !stream->is_broken && !abort) {
         stream->reason = (struct sr_err){.status = SR_OK};
-        stream_say_goodbye(stream, STREAM_CLOSE_TIMEOUT_MS);
+        stream_start_shutdown(stream, STREAM_CLOSE_TIMEOUT_MS);
         return;
     }
     if (stream->state < STREAM_CLOSING && !stream->is_broken) {

@@ -66,7 +66,7 @@ struct sr_stream *sr_stream_connect(uv_loop_t *loop, const struct sr_stream_targ
 void sr_stream_write(struct sr_stream *stream, const void *data, size_t size);
 /* The queue itself: appending to it saves the copy of sr_stream_write. NULL while closing. Valid
  * until the next call on this stream. */
-struct sr_buf *sr_stream_gather(struct sr_stream *stream);
+struct sr_buf *sr_stream_write_buffer(struct sr_stream *stream);
 /* Seal and send what is queued. Safe to call when there is nothing. */
 void sr_stream_flush(struct sr_stream *stream);
 /* How many bytes wait: queued here, or not taken by the socket yet. */
@@ -97,7 +97,7 @@ const char *sr_stream_peer_name(const struct sr_stream *stream);
  * number are empty. */
 bool sr_stream_is_anonymous(const struct sr_stream *stream);
 /* Whether both sides have agreed on @protocol, by ALPN (RFC 7301). */
-bool sr_stream_speaks(const struct sr_stream *stream, const char *protocol);
+bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol);
 /* Whether the SAN of that certificate has the DNS name @name. Wildcards do not count; upper and
  * lower case are the same. */
 bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name);
@@ -113,6 +113,6 @@ void sr_stream_redirect(struct sr_stream *stream, const struct sr_stream_events 
 
 /* What the CAs and revocation lists that the port has now say of the other side. It is cheap: ask
  * at each tick. A stream whose certificate is revoked ends here, or before it reads again. */
-enum sr_tls_standing sr_stream_standing(struct sr_stream *stream);
+enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream);
 
 #endif

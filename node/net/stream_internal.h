@@ -34,7 +34,7 @@
 /* An empty buffer that is larger than this is freed. */
 #define STREAM_KEEP_BYTES ((size_t)64 * 1024)
 
-enum stream_state { STREAM_CONNECTING, STREAM_SHAKING, STREAM_OPEN, STREAM_CLOSING, STREAM_CLOSED };
+enum stream_state { STREAM_CONNECTING, STREAM_HANDSHAKING, STREAM_OPEN, STREAM_CLOSING, STREAM_CLOSED };
 
 struct sr_stream {
     uv_tcp_t tcp;
@@ -45,7 +45,7 @@ struct sr_stream {
     uv_shutdown_t shutdown;
     SSL *ssl;
     struct sr_tls *tls;
-    struct tls_review review;
+    struct tls_validation validation;
     struct sr_stream_events events;
     void *arg;
     enum stream_state state;
@@ -57,7 +57,7 @@ struct sr_stream {
     bool is_resume_due;    /* the timer will resume: callbacks never come from inside a call */
     bool is_writing;       /* a uv_write is sending what is in flying */
     bool is_flush_due;     /* flush was called while is_writing */
-    bool is_drain_owed;    /* the socket did not take everything: on_drain will follow */
+    bool is_drain_pending;    /* the socket did not take everything: on_drain will follow */
     bool is_broken;        /* writing failed */
     bool is_tls_failed;    /* no further records may be written */
     bool is_shut;          /* our FIN is queued */
@@ -65,12 +65,12 @@ struct sr_stream {
     bool is_peer_done;     /* the other side ended its half */
     struct sr_buf plain;   /* gathered by the owner */
     struct sr_buf cipher;  /* sealed, not yet given to the socket */
-    struct sr_buf flying;  /* owned by the uv_write under way */
+    struct sr_buf in_flight;  /* owned by the uv_write under way */
     struct sr_buf held;    /* received while paused */
     const uint8_t *source; /* what OpenSSL reads next */
     size_t source_left;
-    uint64_t given_bytes;  /* to libuv, sent or not */
-    uint64_t shaken_by_ms; /* by the loop's clock: when the handshake of a server has to be done */
+    uint64_t submitted_bytes;  /* to libuv, sent or not */
+    uint64_t handshake_deadline_ms; /* by the loop's clock: when the handshake of a server has to be done */
     struct sr_err reason;
     char server_name[SR_HOST_TEXT_MAX];
     char peer_name[SR_ACTOR_BYTES_MAX + 1];
@@ -82,7 +82,7 @@ struct sr_stream {
 void stream_abort(struct sr_stream *stream, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Go to CLOSING, for at most @timeout_ms. stream->reason must be set: on_close gets it. */
-void stream_say_goodbye(struct sr_stream *stream, uint64_t timeout_ms);
+void stream_start_shutdown(struct sr_stream *stream, uint64_t timeout_ms);
 /* Go to CLOSED at once. stream->reason must be set. */
 void stream_close_handles(struct sr_stream *stream);
 void stream_start_timer(struct sr_stream *stream, uint64_t timeout_ms);

@@ -26,7 +26,7 @@ void stream_reject(struct sr_stream *stream, const struct sr_err *reason)
     }
     stream->reason = *reason;
     sr_buf_clear(&stream->plain);
-    stream_say_goodbye(stream, STREAM_REJECT_TIMEOUT_MS);
+    stream_start_shutdown(stream, STREAM_REJECT_TIMEOUT_MS);
 }
 
 /* True when the stream is open now and may read data. */
@@ -62,11 +62,11 @@ static bool handshake_step(struct sr_stream *stream)
 }
 
 /* The other side has closed its half. Send what is queued, and close too. */
-static void end_cleanly(struct sr_stream *stream)
+static void close_cleanly(struct sr_stream *stream)
 {
     stream->is_peer_done = true;
     stream->reason = (struct sr_err){.status = SR_OK};
-    stream_say_goodbye(stream, STREAM_CLOSE_TIMEOUT_MS);
+    stream_start_shutdown(stream, STREAM_CLOSE_TIMEOUT_MS);
 }
 
 /* Open as many records as fit into shared_plain and hand them over in one call. False when the
@@ -104,17 +104,17 @@ static bool read_step(struct sr_stream *stream)
     if (status != SR_OK) {
         stream_reject(stream, &err);
     } else if (is_end) {
-        end_cleanly(stream);
+        close_cleanly(stream);
     }
     return failure == SSL_ERROR_NONE;
 }
 
 void stream_process(struct sr_stream *stream)
 {
-    if (stream->state == STREAM_SHAKING && !handshake_step(stream)) {
+    if (stream->state == STREAM_HANDSHAKING && !handshake_step(stream)) {
         return;
     }
-    (void)sr_stream_standing(stream);
+    (void)sr_stream_tls_status(stream);
     while (stream->state == STREAM_OPEN && !stream->is_paused && read_step(stream)) {
     }
     /* OpenSSL answers some messages by itself, such as key updates. */

@@ -87,7 +87,7 @@ int stream_tls_failure(struct sr_stream *stream, int ssl_error, struct sr_err *e
         return SR_OK;
     }
     stream->is_tls_failed = true;
-    return sr_tls_explain(stream->ssl, stream->server_name, err);
+    return sr_tls_describe_error(stream->ssl, stream->server_name, err);
 }
 
 /* Copies a name of up to @size_max bytes. One with a 0 in it could be read in two ways. */
@@ -105,7 +105,7 @@ static bool is_spiffe_id(const char *name)
 }
 
 /* An X.509-SVID has exactly one URI. Other URIs are ignored: "root" could pass for one. */
-static void take_spiffe_id(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
+static void read_spiffe_id(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
     int count = 0;
@@ -127,7 +127,7 @@ static void take_spiffe_id(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX 
 }
 
 /* The common name, or without one the SPIFFE ID (decision 0076). "" if it is ambiguous. */
-static void take_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
+static void read_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
 {
     out[0] = '\0';
     const X509_NAME *subject = X509_get_subject_name(certificate);
@@ -142,7 +142,7 @@ static void take_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX +
     /* A CA may restrict URIs and not common names, so only the URI can give a SPIFFE ID. */
     if (first < 0 || is_spiffe_id(out)) {
         out[0] = '\0';
-        take_spiffe_id(certificate, out);
+        read_spiffe_id(certificate, out);
     }
     ERR_clear_error();
 }
@@ -151,7 +151,7 @@ int stream_tls_verify(struct sr_stream *stream, struct sr_err *err)
 {
     int status = sr_tls_check_peer(stream->ssl, stream->tls, stream->server_name, err);
     if (status == SR_OK && !sr_stream_is_anonymous(stream)) {
-        take_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
+        read_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
     }
     return status;
 }
@@ -175,9 +175,9 @@ struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream)
     return (struct sr_bytes){ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial)};
 }
 
-bool sr_stream_speaks(const struct sr_stream *stream, const char *protocol)
+bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol)
 {
-    return sr_tls_speaks(stream->ssl, protocol);
+    return sr_tls_has_alpn(stream->ssl, protocol);
 }
 
 bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name)
@@ -190,11 +190,11 @@ bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32])
     return sr_tls_peer_key(stream->ssl, ret_key);
 }
 
-enum sr_tls_standing sr_stream_standing(struct sr_stream *stream)
+enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream)
 {
     if (stream->state == STREAM_OPEN &&
-        sr_tls_review(stream->ssl, &stream->review) == SR_TLS_REVOKED) {
+        sr_tls_revalidate(stream->ssl, &stream->validation) == SR_TLS_REVOKED) {
         stream_abort(stream, SR_REJECTED, "TLS: the certificate of the other side was revoked");
     }
-    return stream->review.standing;
+    return stream->validation.status;
 }

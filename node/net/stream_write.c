@@ -74,9 +74,9 @@ static bool encrypt_plain(struct sr_stream *stream)
 
 void stream_notify_drained(struct sr_stream *stream)
 {
-    if (stream->state == STREAM_OPEN && stream->is_drain_owed && !stream->is_broken &&
+    if (stream->state == STREAM_OPEN && stream->is_drain_pending && !stream->is_broken &&
         sr_stream_pending(stream) <= SR_STREAM_LOW_BYTES) {
-        stream->is_drain_owed = false;
+        stream->is_drain_pending = false;
         if (stream->events.on_drain != NULL) {
             stream->events.on_drain(stream->arg, stream);
         }
@@ -91,7 +91,7 @@ static void on_written(uv_write_t *request, int status)
     if (stream->state == STREAM_CLOSED) {
         return;
     }
-    empty_buf(&stream->flying);
+    empty_buf(&stream->in_flight);
     if (status != 0) {
         writing_failed(stream, status);
         return;
@@ -112,19 +112,19 @@ static void on_written(uv_write_t *request, int status)
 /* The socket took only @sent bytes of cipher: let libuv send the rest. */
 static void send_later(struct sr_stream *stream, size_t sent)
 {
-    sr_check(!stream->is_writing && stream->flying.size == 0);
-    struct sr_buf spare = stream->flying;
-    stream->flying = stream->cipher;
+    sr_check(!stream->is_writing && stream->in_flight.size == 0);
+    struct sr_buf spare = stream->in_flight;
+    stream->in_flight = stream->cipher;
     stream->cipher = spare;
     uv_buf_t rest =
-        uv_buf_init((char *)stream->flying.data + sent, (unsigned)(stream->flying.size - sent));
+        uv_buf_init((char *)stream->in_flight.data + sent, (unsigned)(stream->in_flight.size - sent));
     int failure = uv_write(&stream->write, (uv_stream_t *)&stream->tcp, &rest, 1, on_written);
     if (failure != 0) {
         writing_failed(stream, failure);
         return;
     }
     stream->is_writing = true;
-    stream->is_drain_owed = true;
+    stream->is_drain_pending = true;
 }
 
 void stream_send(struct sr_stream *stream)
@@ -140,7 +140,7 @@ void stream_send(struct sr_stream *stream)
         writing_failed(stream, sent);
         return;
     }
-    stream->given_bytes += stream->cipher.size;
+    stream->submitted_bytes += stream->cipher.size;
     if (sent >= 0 && (size_t)sent == stream->cipher.size) {
         empty_buf(&stream->cipher);
         return;
@@ -161,7 +161,7 @@ void sr_stream_flush(struct sr_stream *stream)
         return;
     }
     stream_send(stream);
-    if (stream->is_drain_owed && !stream->is_writing && stream->state == STREAM_OPEN &&
+    if (stream->is_drain_pending && !stream->is_writing && stream->state == STREAM_OPEN &&
         !stream->is_broken) {
         stream_start_timer(stream, 0); /* on_drain must come from the loop, not from this call */
     }
@@ -199,16 +199,16 @@ void stream_finish_sending(struct sr_stream *stream)
 
 void sr_stream_write(struct sr_stream *stream, const void *data, size_t size)
 {
-    struct sr_buf *plain = sr_stream_gather(stream);
+    struct sr_buf *plain = sr_stream_write_buffer(stream);
     if (plain != NULL) {
         sr_buf_append(plain, data, size);
     }
 }
 
-struct sr_buf *sr_stream_gather(struct sr_stream *stream)
+struct sr_buf *sr_stream_write_buffer(struct sr_stream *stream)
 {
-    bool is_ending = stream->state >= STREAM_CLOSING || stream->is_broken;
-    return is_ending ? NULL : &stream->plain;
+    bool is_closing = stream->state >= STREAM_CLOSING || stream->is_broken;
+    return is_closing ? NULL : &stream->plain;
 }
 
 size_t sr_stream_pending(const struct sr_stream *stream)
@@ -219,5 +219,5 @@ size_t sr_stream_pending(const struct sr_stream *stream)
 
 uint64_t sr_stream_sent(const struct sr_stream *stream)
 {
-    return stream->given_bytes - uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp);
+    return stream->submitted_bytes - uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp);
 }

@@ -76,7 +76,7 @@ static void set_alpn(struct sr_tls *tls, const char *names)
     }
 }
 
-static int verify_other_side(X509_STORE_CTX *check, void *arg)
+static int verify_peer(X509_STORE_CTX *check, void *arg)
 {
     (void)arg;
     if (X509_verify_cert(check) != 1) {
@@ -89,10 +89,10 @@ static int verify_other_side(X509_STORE_CTX *check, void *arg)
         sr_check(SSL_set_num_tickets(ssl, 0) == 1);
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    int verdict = sr_tls_lists_verdict(bundle, chain);
+    int result = sr_tls_check_crls(bundle, chain);
     sr_tls_bundle_free(bundle);
-    X509_STORE_CTX_set_error(check, verdict);
-    return verdict == X509_V_OK;
+    X509_STORE_CTX_set_error(check, result);
+    return result == X509_V_OK;
 }
 
 void sr_tls_set_rules(SSL_CTX *ctx)
@@ -108,7 +108,7 @@ void sr_tls_set_rules(SSL_CTX *ctx)
     /* Every certificate in `ca` is a trust anchor, even if it is not self-signed. */
     sr_check(X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN) == 1);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_cert_verify_callback(ctx, verify_other_side, NULL);
+    SSL_CTX_set_cert_verify_callback(ctx, verify_peer, NULL);
     SSL_CTX_set_alpn_select_cb(ctx, select_alpn, NULL);
     SSL_CTX_set_client_hello_cb(ctx, require_alpn, NULL);
     /* Without this id OpenSSL would not resume sessions of verified clients. */

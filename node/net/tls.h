@@ -31,7 +31,7 @@ struct sr_tls_files {
 };
 
 /* What has become of the certificates of a connection since its handshake; the worst last. */
-enum sr_tls_standing {
+enum sr_tls_status {
     SR_TLS_GOOD,
     SR_TLS_OWN_REPLACED, /* we would show another one now */
     SR_TLS_CA_DROPPED,   /* these two are about the other side */

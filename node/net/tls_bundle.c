@@ -30,7 +30,7 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
     ERR_clear_error();
     bundle->ctx = SSL_CTX_new(TLS_method());
     if (bundle->ctx == NULL) {
-        return sr_err_set(err, SR_CRYPTO, "TLS context: %s", sr_tls_take_reason());
+        return sr_err_set(err, SR_CRYPTO, "TLS context: %s", sr_tls_pop_error());
     }
     sr_tls_set_rules(bundle->ctx);
     if (bundle->files.client_certificate_optional) {
@@ -47,7 +47,7 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
     sr_check(bundle->chain != NULL && bundle->cas != NULL);
     sr_check(sk_X509_push(bundle->chain, SSL_CTX_get0_certificate(bundle->ctx)) > 0);
     sr_check(X509_add_certs(bundle->chain, rest, X509_ADD_FLAG_DEFAULT) == 1);
-    return sr_tls_load_lists(bundle, err);
+    return sr_tls_load_crls(bundle, err);
 }
 
 static void copy_names(struct sr_tls_bundle *bundle, const struct sr_tls_files *files)
@@ -97,8 +97,8 @@ void sr_tls_bundle_free(struct sr_tls_bundle *bundle)
     if (bundle == NULL || atomic_fetch_sub(&bundle->references, 1) > 1) {
         return;
     }
-    sk_X509_free(bundle->list_issuers);
-    sk_X509_CRL_pop_free(bundle->lists, X509_CRL_free);
+    sk_X509_free(bundle->crl_issuers);
+    sk_X509_CRL_pop_free(bundle->crls, X509_CRL_free);
     sk_X509_pop_free(bundle->cas, X509_free);
     sk_X509_free(bundle->chain);
     SSL_CTX_free(bundle->ctx); /* its connections have references of their own */
@@ -138,9 +138,9 @@ bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bun
 {
     bool same = a->files.crl_warns == b->files.crl_warns &&
                 a->files.client_certificate_optional == b->files.client_certificate_optional &&
-                sk_X509_CRL_num(a->lists) == sk_X509_CRL_num(b->lists);
-    for (int i = 0; same && i < sk_X509_CRL_num(a->lists); i++) {
-        same = X509_CRL_match(sk_X509_CRL_value(a->lists, i), sk_X509_CRL_value(b->lists, i)) == 0;
+                sk_X509_CRL_num(a->crls) == sk_X509_CRL_num(b->crls);
+    for (int i = 0; same && i < sk_X509_CRL_num(a->crls); i++) {
+        same = X509_CRL_match(sk_X509_CRL_value(a->crls, i), sk_X509_CRL_value(b->crls, i)) == 0;
     }
     return same && are_same_certificates(a->chain, b->chain) &&
            are_same_certificates(a->cas, b->cas);

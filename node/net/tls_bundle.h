@@ -34,7 +34,7 @@ enum sr_tls_fault {
     SR_TLS_FAULT_KEY,          /* TLS 1.3 cannot use its key */
     SR_TLS_FAULT_NAME,         /* it lacks the member's name, or the host of a client URL */
     SR_TLS_FAULT_UNTRUSTED,    /* peer port only: the port's own CAs reject it */
-    SR_TLS_FAULT_LIST_EXPIRED, /* an expired revocation list rejects all connections */
+    SR_TLS_FAULT_CRL_EXPIRED, /* an expired revocation list rejects all connections */
     SR_TLS_FAULT_REVOKED,      /* the port's own lists name it */
     SR_TLS_FAULT_COUNT,
 };
@@ -50,12 +50,12 @@ void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faul
 int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                                bool is_requested, struct sr_err *err);
 /* SR_REJECTED: @fresh has lists, but for a CA that stays it has none, or an older one than @old. */
-int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
+int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                               struct sr_err *err);
 /* Whether its lists name its own certificate. */
 bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle);
 /* Whether the CAs and lists accept a client that presents the @count DER certificates of @chain. */
-bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
+bool sr_tls_bundle_accepts(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
                           size_t count);
 
 /* A period of validity, in seconds since 1970 UTC. */
@@ -73,9 +73,9 @@ struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle);
 void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena *arena,
                             Strongroom__V1__TlsPort *ret);
 
-enum sr_tls_part { SR_TLS_CHAIN, SR_TLS_KEY, SR_TLS_CAS };
-/* @part as PEM, for another TLS library. Give it to sr_secret_free, with its length + 1. */
-char *sr_tls_bundle_pem(const struct sr_tls_bundle *bundle, enum sr_tls_part part);
+enum sr_tls_component { SR_TLS_CHAIN, SR_TLS_KEY, SR_TLS_CAS };
+/* @component as PEM, for another TLS library. Give it to sr_secret_free, with its length + 1. */
+char *sr_tls_bundle_pem(const struct sr_tls_bundle *bundle, enum sr_tls_component component);
 
 /* These two take over the reference to @bundle. New connections use it at once. */
 struct sr_tls_port *sr_tls_port_new(struct sr_tls_bundle *bundle);

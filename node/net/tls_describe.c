@@ -72,7 +72,7 @@ describe_certificates(struct writer *writer, STACK_OF(X509) * all, size_t *ret_c
     return list;
 }
 
-static Strongroom__V1__TlsRevocationList *describe_list(struct writer *writer, X509_CRL *from)
+static Strongroom__V1__TlsRevocationList *describe_crl(struct writer *writer, X509_CRL *from)
 {
     Strongroom__V1__TlsRevocationList *to = allocate(writer, 1, sizeof(*to));
     ASN1_INTEGER *number = X509_CRL_get_ext_d2i(from, NID_crl_number, NULL, NULL);
@@ -119,25 +119,25 @@ void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena 
     describe_rules(&writer, bundle->ctx, ret);
     ret->chain = describe_certificates(&writer, bundle->chain, &ret->n_chain);
     ret->cas = describe_certificates(&writer, bundle->cas, &ret->n_cas);
-    ret->revocation_lists = allocate(&writer, sk_X509_CRL_num(bundle->lists), sizeof(void *));
-    for (int i = 0; i < sk_X509_CRL_num(bundle->lists); i++) {
+    ret->revocation_lists = allocate(&writer, sk_X509_CRL_num(bundle->crls), sizeof(void *));
+    for (int i = 0; i < sk_X509_CRL_num(bundle->crls); i++) {
         ret->revocation_lists[ret->n_revocation_lists++] =
-            describe_list(&writer, sk_X509_CRL_value(bundle->lists, i));
+            describe_crl(&writer, sk_X509_CRL_value(bundle->crls, i));
     }
     ret->reject_expired_crl = !bundle->files.crl_warns;
     ret->client_certificate_optional = bundle->files.client_certificate_optional;
     BIO_free(writer.text);
 }
 
-char *sr_tls_bundle_pem(const struct sr_tls_bundle *bundle, enum sr_tls_part part)
+char *sr_tls_bundle_pem(const struct sr_tls_bundle *bundle, enum sr_tls_component component)
 {
     BIO *pem = BIO_new(BIO_s_secmem());
     sr_check(pem != NULL);
-    if (part == SR_TLS_KEY) {
+    if (component == SR_TLS_KEY) {
         sr_check(PEM_write_bio_PrivateKey(pem, SSL_CTX_get0_privatekey(bundle->ctx), NULL, NULL, 0,
                                           NULL, NULL) == 1);
     } else {
-        STACK_OF(X509) *all = part == SR_TLS_CHAIN ? bundle->chain : bundle->cas;
+        STACK_OF(X509) *all = component == SR_TLS_CHAIN ? bundle->chain : bundle->cas;
         for (int i = 0; i < sk_X509_num(all); i++) {
             sr_check(PEM_write_bio_X509(pem, sk_X509_value(all, i)) == 1);
         }

@@ -88,7 +88,7 @@ static void check_key(const struct sr_tls_bundle *bundle, struct sr_err *fault)
     }
     if (!is_done) {
         sr_err_set(fault, SR_REJECTED, "a TLS 1.3 handshake with the certificate fails: %s",
-                   sr_tls_take_reason());
+                   sr_tls_pop_error());
     }
     SSL_free(server);
     SSL_free(client);
@@ -147,7 +147,7 @@ void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faul
     }
     if (!bundle->files.crl_warns &&
         sr_tls_bundle_expiry(bundle).crl.not_after <= (int64_t)(sr_clock_wall_ms() / 1000)) {
-        sr_err_set(&ret->of[SR_TLS_FAULT_LIST_EXPIRED], SR_REJECTED,
+        sr_err_set(&ret->of[SR_TLS_FAULT_CRL_EXPIRED], SR_REJECTED,
                    "a revocation list has expired: write a new one, or set crl_expired to warn");
     }
     if (sr_tls_bundle_is_revoked(bundle)) {
@@ -204,7 +204,7 @@ static int check_overlap(const struct sr_tls_bundle *old, const struct sr_tls_bu
 int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                                bool is_requested, struct sr_err *err)
 {
-    int status = sr_tls_bundle_check_lists(old, fresh, err);
+    int status = sr_tls_bundle_check_crls(old, fresh, err);
     if (status == SR_OK && (check_new_faults(old, fresh, err) != SR_OK ||
                             check_overlap(old, fresh, is_requested, err) != SR_OK)) {
         sr_err_prefix(err, "certificate %s", fresh->files.certificate);

@@ -21,7 +21,7 @@
 /* An RSA key of 16384 bits in PEM is 13 KB. */
 #define KEY_FILE_BYTES_MAX ((size_t)65536)
 
-const char *sr_tls_take_reason(void)
+const char *sr_tls_pop_error(void)
 {
     const char *reason = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
@@ -47,7 +47,7 @@ static int load_certificate(SSL_CTX *ctx, const char *path, struct sr_err *err)
         return status;
     }
     if (SSL_CTX_use_certificate_chain_file(ctx, path) != 1) {
-        return sr_err_set(err, SR_INVALID, "certificate %s: %s", path, sr_tls_take_reason());
+        return sr_err_set(err, SR_INVALID, "certificate %s: %s", path, sr_tls_pop_error());
     }
     return SR_OK;
 }
@@ -61,7 +61,7 @@ static int load_ca(SSL_CTX *ctx, const char *path, struct sr_err *err)
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(path);
     if (names == NULL || SSL_CTX_load_verify_file(ctx, path) != 1) {
         sk_X509_NAME_pop_free(names, X509_NAME_free);
-        return sr_err_set(err, SR_INVALID, "CA certificate %s: %s", path, sr_tls_take_reason());
+        return sr_err_set(err, SR_INVALID, "CA certificate %s: %s", path, sr_tls_pop_error());
     }
     SSL_CTX_set_client_CA_list(ctx, names); /* takes them */
     return SR_OK;
@@ -102,14 +102,14 @@ static int parse_key(SSL_CTX *ctx, const char *path, const uint8_t *pem, size_t 
     BIO_free(bio);
     if (key == NULL) {
         return sr_err_set(err, SR_INVALID, "private key %s: not an unencrypted PEM key: %s", path,
-                          sr_tls_take_reason());
+                          sr_tls_pop_error());
     }
     /* This refuses a key that does not belong to the certificate, which is loaded already. */
     int used = SSL_CTX_use_PrivateKey(ctx, key);
     EVP_PKEY_free(key);
     if (used != 1 || SSL_CTX_check_private_key(ctx) != 1) {
         return sr_err_set(err, SR_INVALID, "private key %s: does not fit the certificate: %s", path,
-                          sr_tls_take_reason());
+                          sr_tls_pop_error());
     }
     return SR_OK;
 }
@@ -139,7 +139,7 @@ static int check_mode(int fd, const char *path, struct sr_err *err)
     if (fstat(fd, &file) != 0) {
         return sr_err_errno(err, SR_INVALID, errno, "private key %s", path);
     }
-    if (sr_secret_file_is_open(&file)) {
+    if (sr_secret_file_is_exposed(&file)) {
         return sr_err_set(err, SR_KEY,
                           "private key %s: mode %04o lets others at it; run: chmod 0600 %s", path,
                           (unsigned)file.st_mode & 07777u, path);

@@ -32,8 +32,8 @@ struct sr_tls_bundle {
     SSL_CTX *ctx; /* for both sides; it has ticket keys of its own */
     STACK_OF(X509) * chain;
     STACK_OF(X509) * cas;
-    STACK_OF(X509_CRL) * lists;
-    STACK_OF(X509) * list_issuers; /* one for each list; borrowed from cas and chain */
+    STACK_OF(X509_CRL) * crls;
+    STACK_OF(X509) * crl_issuers; /* one for each list; borrowed from cas and chain */
 };
 
 struct sr_tls_port {
@@ -43,9 +43,9 @@ struct sr_tls_port {
 };
 
 /* What a connection remembers of the last look at the other side's certificate. */
-struct tls_review {
+struct tls_validation {
     unsigned changes;
-    enum sr_tls_standing standing;
+    enum sr_tls_status status;
 };
 
 struct sr_tls {
@@ -73,14 +73,14 @@ int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, in
 
 /* tls_revocation.c */
 /* Read the lists of @bundle, whose certificates are there. */
-int sr_tls_load_lists(struct sr_tls_bundle *bundle, struct sr_err *err);
+int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err);
 /* X509_V_OK, or why the lists refuse a new connection with @chain. */
-int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain);
+int sr_tls_check_crls(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain);
 /* The same for the other side of @ssl, by what its port has now; and whether its CA is still there.
  */
-int sr_tls_peer_verdict(const SSL *ssl);
-/* As sr_stream_standing. @review begins as zeros. */
-enum sr_tls_standing sr_tls_review(const SSL *ssl, struct tls_review *review);
+int sr_tls_verify_peer(const SSL *ssl);
+/* As sr_stream_tls_status. @validation begins as zeros. */
+enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation);
 
 /* tls_ends.c */
 /* Seconds since 1970; 0 for NULL and for what is no time. */
@@ -90,20 +90,20 @@ int64_t sr_tls_seconds(const ASN1_TIME *time);
 /* For a client, before its handshake: the server's certificate must have the DNS name @name. */
 void sr_tls_expect(SSL *ssl, const char *name);
 /* Why the last SSL call failed: SR_REJECTED or SR_NETWORK. Empties OpenSSL's queue of errors. */
-int sr_tls_explain(SSL *ssl, const char *server_name, struct sr_err *err);
+int sr_tls_describe_error(SSL *ssl, const char *server_name, struct sr_err *err);
 /* After the handshake: check that the other side is who it must be. SR_OK or SR_REJECTED. */
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err);
 /* Whether the other side will find @name in @certificate. */
 bool sr_tls_has_dns_name(X509 *certificate, const char *name);
-/* As sr_stream_speaks. */
-bool sr_tls_speaks(const SSL *ssl, const char *protocol);
+/* As sr_stream_has_alpn. */
+bool sr_tls_has_alpn(const SSL *ssl, const char *protocol);
 /* As sr_stream_peer_has_dns_name and sr_stream_peer_key. */
 bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name);
 bool sr_tls_peer_key(const SSL *ssl, uint8_t ret_key[32]);
 
 /* The text of the oldest error in OpenSSL's queue. Empties the queue. Never NULL. */
-const char *sr_tls_take_reason(void);
+const char *sr_tls_pop_error(void);
 
 /* ---- tls_files.c ---- */
 

@@ -31,13 +31,13 @@ static int describe_verify(long verify, const char *server_name, struct sr_err *
                       X509_verify_cert_error_string(verify));
 }
 
-int sr_tls_explain(SSL *ssl, const char *server_name, struct sr_err *err)
+int sr_tls_describe_error(SSL *ssl, const char *server_name, struct sr_err *err)
 {
     unsigned long code = ERR_peek_error();
     bool is_ssl = ERR_GET_LIB(code) == ERR_LIB_SSL;
     bool is_alert = is_ssl && ERR_GET_REASON(code) > SSL_AD_REASON_OFFSET;
     bool is_certificate = is_ssl && ERR_GET_REASON(code) == SSL_R_CERTIFICATE_VERIFY_FAILED;
-    const char *reason = sr_tls_take_reason();
+    const char *reason = sr_tls_pop_error();
     if (is_alert) {
         return sr_err_set(err, SR_REJECTED, "TLS: the other side refused: %s", reason);
     }
@@ -52,24 +52,24 @@ int sr_tls_explain(SSL *ssl, const char *server_name, struct sr_err *err)
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err)
 {
-    if (SSL_get0_peer_certificate(ssl) == NULL && sr_tls_peer_verdict(ssl) != X509_V_OK) {
+    if (SSL_get0_peer_certificate(ssl) == NULL && sr_tls_verify_peer(ssl) != X509_V_OK) {
         return sr_err_set(err, SR_REJECTED, "TLS: the other side showed no certificate");
     }
     long verify = SSL_get_verify_result(ssl);
     if (verify == X509_V_OK) { /* the session may be resumed, or older than a reload */
-        verify = sr_tls_peer_verdict(ssl);
+        verify = sr_tls_verify_peer(ssl);
     }
     if (verify != X509_V_OK) {
         return describe_verify(verify, server_name, err);
     }
     const char *wanted = (const char *)tls->alpn + 1; /* a client has one */
-    if (!tls->is_server && tls->alpn_size > 0 && !sr_tls_speaks(ssl, wanted)) {
+    if (!tls->is_server && tls->alpn_size > 0 && !sr_tls_has_alpn(ssl, wanted)) {
         return sr_err_set(err, SR_REJECTED, "TLS: the other side does not speak %.255s", wanted);
     }
     return SR_OK;
 }
 
-bool sr_tls_speaks(const SSL *ssl, const char *protocol)
+bool sr_tls_has_alpn(const SSL *ssl, const char *protocol)
 {
     const unsigned char *chosen = NULL;
     unsigned size = 0;

@@ -16,23 +16,23 @@
 /* ---- Reading ---- */
 
 /* An old and a new CA may have the same name. */
-static X509 *find_signer(STACK_OF(X509) * cas, X509_CRL *list)
+static X509 *find_signer(STACK_OF(X509) * cas, X509_CRL *crl)
 {
     for (int i = 0; i < sk_X509_num(cas); i++) {
         X509 *ca = sk_X509_value(cas, i);
-        if (X509_NAME_cmp(X509_get_subject_name(ca), X509_CRL_get_issuer(list)) == 0 &&
+        if (X509_NAME_cmp(X509_get_subject_name(ca), X509_CRL_get_issuer(crl)) == 0 &&
             (X509_get_key_usage(ca) & KU_CRL_SIGN) != 0 &&
-            X509_CRL_verify(list, X509_get0_pubkey(ca)) == 1) {
+            X509_CRL_verify(crl, X509_get0_pubkey(ca)) == 1) {
             return ca;
         }
     }
     return NULL;
 }
 
-static X509 *find_issuer(const struct sr_tls_bundle *bundle, X509_CRL *list)
+static X509 *find_issuer(const struct sr_tls_bundle *bundle, X509_CRL *crl)
 {
-    X509 *signer = find_signer(bundle->cas, list);
-    signer = signer != NULL ? signer : find_signer(bundle->chain, list);
+    X509 *signer = find_signer(bundle->cas, crl);
+    signer = signer != NULL ? signer : find_signer(bundle->chain, crl);
     ERR_clear_error();
     return signer;
 }
@@ -54,11 +54,11 @@ static bool has_unknown_critical(const STACK_OF(X509_EXTENSION) * extensions, co
 }
 
 /* step-ca limits its list to end-entity certificates, which are all that it issues. */
-static bool has_full_scope(const X509_CRL *list)
+static bool has_full_scope(const X509_CRL *crl)
 {
     int found = 0; /* -1: there is no such extension */
     ISSUING_DIST_POINT *point =
-        X509_CRL_get_ext_d2i(list, NID_issuing_distribution_point, &found, NULL);
+        X509_CRL_get_ext_d2i(crl, NID_issuing_distribution_point, &found, NULL);
     bool is_full = point == NULL ? found == -1
                                  : point->onlyCA <= 0 && point->onlyattr <= 0 &&
                                        point->indirectCRL <= 0 && point->onlysomereasons == NULL;
@@ -66,61 +66,61 @@ static bool has_full_scope(const X509_CRL *list)
     return is_full;
 }
 
-/* Why @list cannot be used as the complete list of its issuer (RFC 5280, 5.2 and 5.3), or NULL. */
-static const char *check_extensions(X509_CRL *list)
+/* Why @crl cannot be used as the complete list of its issuer (RFC 5280, 5.2 and 5.3), or NULL. */
+static const char *check_extensions(X509_CRL *crl)
 {
-    static const int of_lists[] = {NID_authority_key_identifier, NID_crl_number,
+    static const int crl_nids[] = {NID_authority_key_identifier, NID_crl_number,
                                    NID_issuing_distribution_point, NID_undef};
-    static const int of_entries[] = {NID_crl_reason, NID_undef};
-    if (X509_CRL_get_ext_by_NID(list, NID_delta_crl, -1) >= 0) {
+    static const int entry_nids[] = {NID_crl_reason, NID_undef};
+    if (X509_CRL_get_ext_by_NID(crl, NID_delta_crl, -1) >= 0) {
         return "it is a delta list: use the CA's complete list";
     }
-    if (!has_full_scope(list)) {
+    if (!has_full_scope(crl)) {
         return "its issuing distribution point makes it partial or indirect: use the CA's complete "
                "list";
     }
-    bool is_unknown = has_unknown_critical(X509_CRL_get0_extensions(list), of_lists);
-    STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(list);
+    bool is_unknown = has_unknown_critical(X509_CRL_get0_extensions(crl), crl_nids);
+    STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
     for (int i = 0; !is_unknown && i < sk_X509_REVOKED_num(entries); i++) {
         is_unknown = has_unknown_critical(
-            X509_REVOKED_get0_extensions(sk_X509_REVOKED_value(entries, i)), of_entries);
+            X509_REVOKED_get0_extensions(sk_X509_REVOKED_value(entries, i)), entry_nids);
     }
     return is_unknown ? "it has an unsupported critical extension" : NULL;
 }
 
 /* Returns what is wrong with @file, or NULL. */
-static const char *read_lists(struct sr_tls_bundle *bundle, BIO *file)
+static const char *read_crls(struct sr_tls_bundle *bundle, BIO *file)
 {
-    X509_CRL *list = NULL;
-    while ((list = PEM_read_bio_X509_CRL(file, NULL, NULL, NULL)) != NULL) {
-        sr_check(sk_X509_CRL_push(bundle->lists, list) > 0);
-        X509 *signer = find_issuer(bundle, list);
+    X509_CRL *crl = NULL;
+    while ((crl = PEM_read_bio_X509_CRL(file, NULL, NULL, NULL)) != NULL) {
+        sr_check(sk_X509_CRL_push(bundle->crls, crl) > 0);
+        X509 *signer = find_issuer(bundle, crl);
         if (signer == NULL) {
             return "no CA of this port has signed it: remove the list, or append its issuer to "
                    "the certificate file";
         }
-        const char *fault = check_extensions(list);
+        const char *fault = check_extensions(crl);
         if (fault != NULL) {
             ERR_clear_error();
             return fault;
         }
-        sr_check(sk_X509_push(bundle->list_issuers, signer) > 0);
+        sr_check(sk_X509_push(bundle->crl_issuers, signer) > 0);
         /* The first look-up sorts the list. Do that before other threads see it. */
-        (void)X509_CRL_get0_by_cert(list, NULL, signer);
+        (void)X509_CRL_get0_by_cert(crl, NULL, signer);
     }
     bool is_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-    const char *reason = sr_tls_take_reason();
+    const char *reason = sr_tls_pop_error();
     return !is_end                               ? reason
-           : sk_X509_CRL_num(bundle->lists) == 0 ? "it holds no list in PEM"
+           : sk_X509_CRL_num(bundle->crls) == 0 ? "it holds no list in PEM"
                                                  : NULL;
 }
 
-int sr_tls_load_lists(struct sr_tls_bundle *bundle, struct sr_err *err)
+int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err)
 {
     const char *path = bundle->files.crl;
-    bundle->lists = sk_X509_CRL_new_null();
-    bundle->list_issuers = sk_X509_new_null();
-    sr_check(bundle->lists != NULL && bundle->list_issuers != NULL);
+    bundle->crls = sk_X509_CRL_new_null();
+    bundle->crl_issuers = sk_X509_new_null();
+    sr_check(bundle->crls != NULL && bundle->crl_issuers != NULL);
     if (path == NULL) {
         return SR_OK;
     }
@@ -129,7 +129,7 @@ int sr_tls_load_lists(struct sr_tls_bundle *bundle, struct sr_err *err)
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_INVALID, errno,
                             "revocation list %s", path);
     }
-    const char *fault = read_lists(bundle, file);
+    const char *fault = read_crls(bundle, file);
     BIO_free(file);
     return fault == NULL ? SR_OK
                          : sr_err_set(err, SR_INVALID, "revocation list %s: %s", path, fault);
@@ -147,16 +147,16 @@ static bool is_older(const X509_CRL *a, const X509_CRL *b)
     return order < 0;
 }
 
-int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
+int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                               struct sr_err *err)
 {
-    for (int i = 0; fresh->files.crl != NULL && i < sk_X509_CRL_num(old->lists); i++) {
-        X509_CRL *list = sk_X509_CRL_value(old->lists, i);
-        const X509 *issuer = find_issuer(fresh, list);
+    for (int i = 0; fresh->files.crl != NULL && i < sk_X509_CRL_num(old->crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(old->crls, i);
+        const X509 *issuer = find_issuer(fresh, crl);
         bool is_kept = issuer == NULL;
-        for (int k = 0; !is_kept && k < sk_X509_CRL_num(fresh->lists); k++) {
-            is_kept = sk_X509_value(fresh->list_issuers, k) == issuer &&
-                      !is_older(sk_X509_CRL_value(fresh->lists, k), list);
+        for (int k = 0; !is_kept && k < sk_X509_CRL_num(fresh->crls); k++) {
+            is_kept = sk_X509_value(fresh->crl_issuers, k) == issuer &&
+                      !is_older(sk_X509_CRL_value(fresh->crls, k), crl);
         }
         if (!is_kept) {
             return sr_err_set(
@@ -170,32 +170,32 @@ int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_t
 
 /* ---- Judging ---- */
 
-static bool has_expired(const X509_CRL *list)
+static bool has_expired(const X509_CRL *crl)
 {
-    const ASN1_TIME *end = X509_CRL_get0_nextUpdate(list);
+    const ASN1_TIME *end = X509_CRL_get0_nextUpdate(crl);
     return end != NULL && sr_tls_seconds(end) <= (int64_t)(sr_clock_wall_ms() / 1000);
 }
 
 static int check_path(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
 {
-    int verdict = X509_V_OK;
-    for (int i = 0; i < sk_X509_CRL_num(bundle->lists); i++) {
-        X509_CRL *list = sk_X509_CRL_value(bundle->lists, i);
+    int result = X509_V_OK;
+    for (int i = 0; i < sk_X509_CRL_num(bundle->crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(bundle->crls, i);
         for (int k = 0; k < sk_X509_num(chain); k++) {
             X509 *certificate = sk_X509_value(chain, k);
-            if (X509_check_issued(sk_X509_value(bundle->list_issuers, i), certificate) !=
+            if (X509_check_issued(sk_X509_value(bundle->crl_issuers, i), certificate) !=
                 X509_V_OK) {
                 continue;
             }
-            if (X509_CRL_get0_by_cert(list, NULL, certificate) == 1) {
+            if (X509_CRL_get0_by_cert(crl, NULL, certificate) == 1) {
                 return X509_V_ERR_CERT_REVOKED;
             }
-            if (!bundle->files.crl_warns && has_expired(list)) {
-                verdict = X509_V_ERR_CRL_HAS_EXPIRED;
+            if (!bundle->files.crl_warns && has_expired(crl)) {
+                result = X509_V_ERR_CRL_HAS_EXPIRED;
             }
         }
     }
-    return verdict;
+    return result;
 }
 
 /* Appends the issuers of the last certificate in @path that are among @known. */
@@ -213,23 +213,23 @@ static void extend_path(STACK_OF(X509) * path, STACK_OF(X509) * known)
 
 /* A verified chain ends at the first anchor, and that of a resumed session at the leaf. A list may
  * revoke a CA above that. */
-int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
+int sr_tls_check_crls(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
 {
-    if (sk_X509_CRL_num(bundle->lists) == 0) {
+    if (sk_X509_CRL_num(bundle->crls) == 0) {
         return X509_V_OK;
     }
     STACK_OF(X509) *path = sk_X509_new_null();
     sr_check(path != NULL && X509_add_certs(path, chain, X509_ADD_FLAG_DEFAULT) == 1);
     extend_path(path, bundle->cas);
     extend_path(path, bundle->chain);
-    int verdict = check_path(bundle, path);
+    int result = check_path(bundle, path);
     sk_X509_free(path);
-    return verdict;
+    return result;
 }
 
 bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle)
 {
-    return sr_tls_lists_verdict(bundle, bundle->chain) == X509_V_ERR_CERT_REVOKED;
+    return sr_tls_check_crls(bundle, bundle->chain) == X509_V_ERR_CERT_REVOKED;
 }
 
 /* Whether @top is one of the CAs, or was signed with the key of one. */
@@ -265,7 +265,7 @@ static bool accepts_anonymous(const struct sr_tls *tls)
     return accepts;
 }
 
-int sr_tls_peer_verdict(const SSL *ssl)
+int sr_tls_verify_peer(const SSL *ssl)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);
     if (SSL_get0_peer_certificate(ssl) == NULL) {
@@ -278,15 +278,15 @@ int sr_tls_peer_verdict(const SSL *ssl)
         sr_check(chain != NULL && sk_X509_push(chain, SSL_get0_peer_certificate(ssl)) > 0);
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    int verdict = sr_tls_lists_verdict(bundle, chain);
-    if (verdict != X509_V_ERR_CERT_REVOKED && SSL_get_SSL_CTX(ssl) != bundle->ctx &&
+    int result = sr_tls_check_crls(bundle, chain);
+    if (result != X509_V_ERR_CERT_REVOKED && SSL_get_SSL_CTX(ssl) != bundle->ctx &&
         !has_anchor(bundle, chain)) {
-        verdict = X509_V_ERR_CERT_UNTRUSTED;
+        result = X509_V_ERR_CERT_UNTRUSTED;
     }
     sr_tls_bundle_free(bundle);
     sk_X509_free(resumed);
     ERR_clear_error();
-    return verdict;
+    return result;
 }
 
 static bool is_own_replaced(const SSL *ssl, const struct sr_tls *tls)
@@ -299,37 +299,37 @@ static bool is_own_replaced(const SSL *ssl, const struct sr_tls *tls)
 }
 
 /* An expired list closes nothing that is open, just as an expired certificate does not. */
-enum sr_tls_standing sr_tls_review(const SSL *ssl, struct tls_review *review)
+enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);
     unsigned changes = atomic_load(&tls->port->changes);
-    if (changes != review->changes) {
-        int verdict = sr_tls_peer_verdict(ssl);
-        review->changes = changes;
-        review->standing = verdict == X509_V_ERR_CERT_REVOKED     ? SR_TLS_REVOKED
-                           : verdict == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_CA_DROPPED
+    if (changes != validation->changes) {
+        int result = sr_tls_verify_peer(ssl);
+        validation->changes = changes;
+        validation->status = result == X509_V_ERR_CERT_REVOKED     ? SR_TLS_REVOKED
+                           : result == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_CA_DROPPED
                            : is_own_replaced(ssl, tls)            ? SR_TLS_OWN_REPLACED
                                                                   : SR_TLS_GOOD;
     }
-    return review->standing;
+    return validation->status;
 }
 
-bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
+bool sr_tls_bundle_accepts(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
                           size_t count)
 {
-    STACK_OF(X509) *shown = sk_X509_new_null();
+    STACK_OF(X509) *presented = sk_X509_new_null();
     STACK_OF(X509) *path = NULL;
-    sr_check(shown != NULL);
+    sr_check(presented != NULL);
     bool good = count > 0;
     for (size_t i = 0; good && i < count; i++) {
         const uint8_t *at = chain[i].data;
         X509 *certificate = d2i_X509(NULL, &at, (long)chain[i].size);
-        good = certificate != NULL && sk_X509_push(shown, certificate) > 0;
+        good = certificate != NULL && sk_X509_push(presented, certificate) > 0;
     }
-    good = good && sr_tls_verify(bundle, shown, X509_PURPOSE_SSL_CLIENT, &path) == X509_V_OK &&
-           sr_tls_lists_verdict(bundle, path) == X509_V_OK;
+    good = good && sr_tls_verify(bundle, presented, X509_PURPOSE_SSL_CLIENT, &path) == X509_V_OK &&
+           sr_tls_check_crls(bundle, path) == X509_V_OK;
     sk_X509_pop_free(path, X509_free);
-    sk_X509_pop_free(shown, X509_free);
+    sk_X509_pop_free(presented, X509_free);
     ERR_clear_error();
     return good;
 }

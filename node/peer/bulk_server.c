@@ -65,7 +65,7 @@ bool bulk_is_busy(struct sr_peers *peers, const struct sr_stream *stream,
             own += memcmp(at->key, key, sizeof(key)) == 0;
         }
     }
-    return all >= SR_PEER_BULK_MAX || own >= SR_PEER_BULK_OF_ONE_MAX;
+    return all >= SR_PEER_BULK_MAX || own >= SR_PEER_BULK_PER_CERT_MAX;
 }
 
 bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongroom__Hello *hello)

@@ -17,8 +17,8 @@
 #include "node/peer/peers_internal.h"
 
 #define DRAINING_TICKS_MAX 2
-#define GREETING_TICKS_MAX (DRAINING_TICKS_MAX + HELLO_TIMEOUT_MS / PING_INTERVAL_MS)
-#define REST_TICKS         10
+#define HELLO_TICKS_MAX (DRAINING_TICKS_MAX + HELLO_TIMEOUT_MS / PING_INTERVAL_MS)
+#define BACKOFF_TICKS         10
 
 static void ignore_open(void *arg, struct sr_stream *stream)
 {
@@ -33,58 +33,58 @@ static void ignore_data(void *arg, struct sr_stream *stream, const uint8_t *data
     (void)size;
 }
 
-static void on_gone(void *arg, struct sr_stream *stream, const struct sr_err *reason)
+static void on_old_closed(void *arg, struct sr_stream *stream, const struct sr_err *reason)
 {
     (void)stream;
     (void)reason;
     members_unreference(((struct outgoing *)arg)->member);
 }
 
-void handover_cancel(struct outgoing *outgoing)
+void migration_cancel(struct outgoing *outgoing)
 {
-    static const struct sr_stream_events ending = {
-        .on_open = ignore_open, .on_data = ignore_data, .on_close = on_gone};
-    struct handover *handover = &outgoing->handover;
-    if (handover->state == HANDOVER_NONE) {
+    static const struct sr_stream_events closing = {
+        .on_open = ignore_open, .on_data = ignore_data, .on_close = on_old_closed};
+    struct migration *migration = &outgoing->migration;
+    if (migration->state == MIGRATION_NONE) {
         return;
     }
-    sr_stream_redirect(handover->stream, &ending);
-    sr_stream_close(handover->stream, true);
+    sr_stream_redirect(migration->stream, &closing);
+    sr_stream_close(migration->stream, true);
     sr_stream_resume(outgoing->stream);
-    sr_stream_write(outgoing->stream, handover->held.data, handover->held.size);
+    sr_stream_write(outgoing->stream, migration->held.data, migration->held.size);
     sr_stream_flush(outgoing->stream);
-    sr_buf_close(&handover->held);
-    link_input_close(&handover->input);
-    *handover = (struct handover){0};
+    sr_buf_close(&migration->held);
+    link_input_close(&migration->input);
+    *migration = (struct migration){0};
 }
 
-static void give_up(struct outgoing *outgoing, const char *reason)
+static void abort_migration(struct outgoing *outgoing, const char *reason)
 {
     sr_log(SR_LOG_WARN, "peer", "link not renewed", "member=%s reason=\"%s\"",
            outgoing->member->name, reason);
-    handover_cancel(outgoing);
-    outgoing->handover.rest_ticks = REST_TICKS;
+    migration_cancel(outgoing);
+    outgoing->migration.backoff_ticks = BACKOFF_TICKS;
 }
 
 static void on_open(void *arg, struct sr_stream *stream)
 {
     struct outgoing *outgoing = arg;
     (void)stream;
-    outgoing->handover.state = HANDOVER_DRAINING;
+    outgoing->migration.state = MIGRATION_DRAINING;
     outgoing_ping(outgoing, sr_clock_monotonic_ns());
 }
 
-void handover_drained(struct outgoing *outgoing)
+void migration_drained(struct outgoing *outgoing)
 {
-    struct handover *handover = &outgoing->handover;
-    if (handover->state == HANDOVER_DRAINING) {
-        handover->state = HANDOVER_GREETING;
+    struct migration *migration = &outgoing->migration;
+    if (migration->state == MIGRATION_DRAINING) {
+        migration->state = MIGRATION_HELLO_SENT;
         sr_stream_pause(outgoing->stream); /* its end may come before the answer */
-        link_send_hello(outgoing->peers, handover->stream, outgoing->member->id, outgoing->session);
+        link_send_hello(outgoing->peers, migration->stream, outgoing->member->id, outgoing->session);
     }
 }
 
-struct greeting {
+struct hello_state {
     struct outgoing *outgoing;
     bool has_response;
     bool is_accepted;
@@ -92,12 +92,12 @@ struct greeting {
 
 static bool on_frame(void *arg, const struct sr_frame *frame)
 {
-    struct greeting *greeting = arg;
-    const struct handover *handover = &greeting->outgoing->handover;
-    greeting->has_response = true;
-    greeting->is_accepted = handover->state == HANDOVER_GREETING &&
+    struct hello_state *hello_state = arg;
+    const struct migration *migration = &hello_state->outgoing->migration;
+    hello_state->has_response = true;
+    hello_state->is_accepted = migration->state == MIGRATION_HELLO_SENT &&
                             frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_HELLO &&
-                            outgoing_check_response(greeting->outgoing, handover->stream,
+                            outgoing_check_response(hello_state->outgoing, migration->stream,
                                                   frame->envelope->hello, &(struct sr_err){0});
     return false;
 }
@@ -105,63 +105,63 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
 static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, size_t size)
 {
     struct outgoing *outgoing = arg;
-    struct greeting greeting = {.outgoing = outgoing};
-    int status = link_input_feed(&outgoing->handover.input, (struct sr_bytes){data, size}, on_frame,
-                                 &greeting, &(struct sr_err){0});
-    if (greeting.is_accepted) { /* the two change places, so the old one is cancelled */
-        outgoing->handover.stream = outgoing->stream;
+    struct hello_state hello_state = {.outgoing = outgoing};
+    int status = link_input_feed(&outgoing->migration.input, (struct sr_bytes){data, size}, on_frame,
+                                 &hello_state, &(struct sr_err){0});
+    if (hello_state.is_accepted) { /* the two change places, so the old one is cancelled */
+        outgoing->migration.stream = outgoing->stream;
         outgoing->stream = stream;
         sr_stream_redirect(stream, &outgoing_events);
         sr_log(SR_LOG_INFO, "peer", "link renewed", "member=%s", outgoing->member->name);
-        handover_cancel(outgoing);
-    } else if (greeting.has_response || status != SR_OK) {
-        give_up(outgoing, "the hello was refused");
+        migration_cancel(outgoing);
+    } else if (hello_state.has_response || status != SR_OK) {
+        abort_migration(outgoing, "the hello was refused");
     }
 }
 
 static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *reason)
 {
-    give_up(arg, reason->text);
-    on_gone(arg, stream, reason);
+    abort_migration(arg, reason->text);
+    on_old_closed(arg, stream, reason);
 }
 
-static void begin(struct outgoing *outgoing)
+static void start_migration(struct outgoing *outgoing)
 {
     static const struct sr_stream_events events = {
         .on_open = on_open, .on_data = on_data, .on_close = on_close};
-    struct handover *handover = &outgoing->handover;
+    struct migration *migration = &outgoing->migration;
     struct sockaddr_storage address;
     struct sr_stream_target target = {(struct sockaddr *)&address, outgoing->member->name};
     if (sr_address_numeric(sr_stream_peer_address(outgoing->stream), &address, NULL) == SR_OK) {
-        handover->stream =
+        migration->stream =
             sr_stream_connect(outgoing->peers->loop, &target, outgoing->peers->client_tls,
                               CONNECT_TIMEOUT_MS, &events, outgoing, &(struct sr_err){0});
     }
-    if (handover->stream != NULL) {
-        handover->state = HANDOVER_CONNECTING;
+    if (migration->stream != NULL) {
+        migration->state = MIGRATION_CONNECTING;
         outgoing->member->references++;
-        link_input_init(&handover->input);
+        link_input_init(&migration->input);
     }
 }
 
-void handover_tick(struct outgoing *outgoing)
+void migration_tick(struct outgoing *outgoing)
 {
-    struct handover *handover = &outgoing->handover;
-    enum sr_tls_standing standing = sr_stream_standing(outgoing->stream);
+    struct migration *migration = &outgoing->migration;
+    enum sr_tls_status tls_status = sr_stream_tls_status(outgoing->stream);
     unsigned ticks_max =
-        handover->state == HANDOVER_GREETING ? GREETING_TICKS_MAX : DRAINING_TICKS_MAX;
-    if (handover->state >= HANDOVER_DRAINING && ++handover->ticks >= ticks_max) {
-        give_up(outgoing, "no answer in time");
-    } else if (handover->rest_ticks > 0 && standing != SR_TLS_CA_DROPPED) {
-        handover->rest_ticks--;
-    } else if (handover->state == HANDOVER_NONE && standing != SR_TLS_GOOD) {
-        begin(outgoing);
+        migration->state == MIGRATION_HELLO_SENT ? HELLO_TICKS_MAX : DRAINING_TICKS_MAX;
+    if (migration->state >= MIGRATION_DRAINING && ++migration->ticks >= ticks_max) {
+        abort_migration(outgoing, "no answer in time");
+    } else if (migration->backoff_ticks > 0 && tls_status != SR_TLS_CA_DROPPED) {
+        migration->backoff_ticks--;
+    } else if (migration->state == MIGRATION_NONE && tls_status != SR_TLS_GOOD) {
+        start_migration(outgoing);
     }
 }
 
-bool handover_is_overdue(struct sr_stream *stream, unsigned *ticks)
+bool migration_is_overdue(struct sr_stream *stream, unsigned *ticks)
 {
-    enum sr_tls_standing standing = sr_stream_standing(stream);
-    *ticks = standing == SR_TLS_CA_DROPPED ? *ticks + 1 : 0;
-    return standing == SR_TLS_REVOKED || *ticks > DROPPED_CA_TICKS_MAX;
+    enum sr_tls_status tls_status = sr_stream_tls_status(stream);
+    *ticks = tls_status == SR_TLS_CA_DROPPED ? *ticks + 1 : 0;
+    return tls_status == SR_TLS_REVOKED || *ticks > DROPPED_CA_TICKS_MAX;
 }

@@ -15,20 +15,20 @@
 
 /* Strangers can connect as often as they like, so the log gets at most one line about them in this
  * time. The same line comes again only after a longer time, because port checks would repeat it. */
-#define STRANGER_LOG_INTERVAL_NS ((uint64_t)1000 * 1000 * 1000)
-#define STRANGER_LOG_REPEAT_NS   (600 * STRANGER_LOG_INTERVAL_NS)
+#define REJECTION_LOG_INTERVAL_NS ((uint64_t)1000 * 1000 * 1000)
+#define REJECTION_LOG_REPEAT_NS   (600 * REJECTION_LOG_INTERVAL_NS)
 
-static void report_stranger(struct sr_peers *peers, const char *address, const char *reason)
+static void log_unauthenticated(struct sr_peers *peers, const char *address, const char *reason)
 {
     char text[REASON_MAX];
-    uint64_t since_ns = sr_clock_monotonic_ns() - peers->stranger_reported_ns;
+    uint64_t since_ns = sr_clock_monotonic_ns() - peers->unauthenticated_logged_ns;
     link_copy_printable(text, sizeof(text), reason);
-    bool is_same = strcmp(text, peers->stranger_reported) == 0;
-    if (since_ns < (is_same ? STRANGER_LOG_REPEAT_NS : STRANGER_LOG_INTERVAL_NS)) {
+    bool is_same = strcmp(text, peers->unauthenticated_logged) == 0;
+    if (since_ns < (is_same ? REJECTION_LOG_REPEAT_NS : REJECTION_LOG_INTERVAL_NS)) {
         return;
     }
-    memcpy(peers->stranger_reported, text, sizeof(text));
-    peers->stranger_reported_ns += since_ns;
+    memcpy(peers->unauthenticated_logged, text, sizeof(text));
+    peers->unauthenticated_logged_ns += since_ns;
     sr_log(SR_LOG_WARN, "peer", "link refused", "address=%s direction=in reason=\"%s\"", address,
            text);
 }
@@ -39,8 +39,8 @@ static void log_rejection(struct member *member, const char *address, const char
     sr_count(&member->metrics.rejected_links, 1);
     char text[REASON_MAX];
     link_copy_printable(text, sizeof(text), reason);
-    unsigned left_out = 0;
-    if (strcmp(text, member->rejected) == 0 || !sr_log_rate_allows(&member->rejections, &left_out)) {
+    unsigned suppressed = 0;
+    if (strcmp(text, member->rejected) == 0 || !sr_log_rate_allows(&member->rejections, &suppressed)) {
         return;
     }
     memcpy(member->rejected, text, sizeof(text));
@@ -48,17 +48,17 @@ static void log_rejection(struct member *member, const char *address, const char
            member->name, address, text);
 }
 
-static struct sr_guests *guests_of(const struct incoming *incoming)
+static struct sr_handshakes *handshakes_of(const struct incoming *incoming)
 {
     struct sr_peers *peers = incoming->peers;
-    return incoming->is_neighbour ? &peers->neighbours : &peers->strangers;
+    return incoming->is_member_host ? &peers->member_hosts : &peers->unknown_hosts;
 }
 
 /* From now on no frame of it is delivered. */
 static void stop_delivery(struct incoming *incoming)
 {
-    incoming->is_ending = true;
-    sr_guests_leave(guests_of(incoming), &incoming->guest);
+    incoming->is_closing = true;
+    sr_handshakes_remove(handshakes_of(incoming), &incoming->handshake);
     if (incoming->member != NULL && incoming->member->current == incoming) {
         incoming->member->current = NULL;
     }
@@ -70,12 +70,12 @@ void incoming_close(struct incoming *incoming, bool abort)
     sr_stream_close(incoming->stream, abort);
 }
 
-static void end_with_warning(struct incoming *incoming, const char *reason)
+static void close_with_warning(struct incoming *incoming, const char *reason)
 {
     char text[REASON_MAX];
     link_copy_printable(text, sizeof(text), reason);
     if (incoming->member == NULL) {
-        report_stranger(incoming->peers, sr_stream_peer_address(incoming->stream), text);
+        log_unauthenticated(incoming->peers, sr_stream_peer_address(incoming->stream), text);
     } else {
         sr_log(SR_LOG_WARN, "peer", "link closed", "member=%s direction=in reason=\"%s\"",
                incoming->member->name, text);
@@ -91,7 +91,7 @@ static void reject_hello(struct incoming *incoming, const Strongroom__Hello *hel
     const char *address = sr_stream_peer_address(incoming->stream);
     struct member *claimed = members_find(peers, hello->member_id);
     if (claimed == NULL) {
-        report_stranger(peers, address, rejection->text);
+        log_unauthenticated(peers, address, rejection->text);
     } else {
         log_rejection(claimed, address, rejection->text);
     }
@@ -126,7 +126,7 @@ static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello 
     return true;
 }
 
-static void greet_bulk(struct incoming *incoming, const Strongroom__Hello *hello)
+static void handle_bulk_hello(struct incoming *incoming, const Strongroom__Hello *hello)
 {
     struct sr_peers *peers = incoming->peers;
     struct rejection rejection;
@@ -140,7 +140,7 @@ static void greet_bulk(struct incoming *incoming, const Strongroom__Hello *hello
         return;
     }
     if (incoming->input.has_more || !bulk_serve(peers, incoming->stream, hello)) {
-        end_with_warning(incoming, "more than a hello before its answer");
+        close_with_warning(incoming, "more than a hello before its answer");
         return;
     }
     stop_delivery(incoming); /* on_close does the rest */
@@ -155,9 +155,9 @@ static void accept_link(struct incoming *incoming, struct member *member,
         incoming_close(member->current, true);
     }
     member->current = incoming;
-    member->host_seen = incoming->guest.host;
+    member->host_seen = incoming->handshake.host;
     incoming->member = member;
-    sr_guests_leave(guests_of(incoming), &incoming->guest);
+    sr_handshakes_remove(handshakes_of(incoming), &incoming->handshake);
     link_record_hello(incoming->peers, member, hello);
     member->rejected[0] = '\0';
     incoming->input.frame_bytes_max = SR_PEER_FRAME_BYTES_MAX;
@@ -165,7 +165,7 @@ static void accept_link(struct incoming *incoming, struct member *member,
            member->name, sr_stream_peer_address(incoming->stream), hello->feature_level);
 }
 
-static void greet(struct incoming *incoming, const Strongroom__Hello *hello)
+static void handle_hello(struct incoming *incoming, const Strongroom__Hello *hello)
 {
     struct sr_peers *peers = incoming->peers;
     if (peers->events.respond != NULL) {
@@ -174,7 +174,7 @@ static void greet(struct incoming *incoming, const Strongroom__Hello *hello)
         return;
     }
     if (hello->purpose != STRONGROOM__HELLO__PURPOSE__LINK) {
-        greet_bulk(incoming, hello);
+        handle_bulk_hello(incoming, hello);
         return;
     }
     struct rejection rejection;
@@ -196,7 +196,7 @@ static void greet(struct incoming *incoming, const Strongroom__Hello *hello)
     }
     accept_link(incoming, member, hello);
     link_respond_hello(peers, incoming->stream, hello, &rejection);
-    outgoing_hurry(&member->outgoing);
+    outgoing_connect_now(&member->outgoing);
 }
 
 static void send_pong(struct incoming *incoming, const Strongroom__Ping *ping)
@@ -207,7 +207,7 @@ static void send_pong(struct incoming *incoming, const Strongroom__Ping *ping)
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_PONG;
     envelope.pong = &pong;
     /* A member that does not read our pongs gets no more of them, so what waits here is bounded. */
-    struct sr_buf *out = sr_stream_gather(incoming->stream);
+    struct sr_buf *out = sr_stream_write_buffer(incoming->stream);
     if (out != NULL && sr_stream_pending(incoming->stream) < HELLO_FRAME_BYTES_MAX) {
         sr_frame_append(out, &envelope, NULL, 0);
         sr_stream_flush(incoming->stream);
@@ -221,17 +221,17 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
     Strongroom__Envelope__MessageCase kind = frame->envelope->message_case;
     bool is_hello = kind == STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     if (is_hello != (incoming->member == NULL) || kind == STRONGROOM__ENVELOPE__MESSAGE_PONG) {
-        end_with_warning(incoming, is_hello ? "a second hello"
+        close_with_warning(incoming, is_hello ? "a second hello"
                                             : "a message where none of its kind is expected");
     } else if (is_hello) {
-        greet(incoming, frame->envelope->hello);
+        handle_hello(incoming, frame->envelope->hello);
     } else if (kind == STRONGROOM__ENVELOPE__MESSAGE_PING) {
         send_pong(incoming, frame->envelope->ping);
     } else {
         sr_check(incoming->member->current == incoming); /* or messages could change places */
         peers->events.on_frame(peers->arg, incoming->member->id, frame);
     }
-    return !incoming->is_ending;
+    return !incoming->is_closing;
 }
 
 static void on_open(void *arg, struct sr_stream *stream)
@@ -244,7 +244,7 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
 {
     struct incoming *incoming = arg;
     (void)stream;
-    if (incoming->is_ending) {
+    if (incoming->is_closing) {
         return;
     }
     struct sr_err err = {0};
@@ -254,9 +254,9 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
     }
     int status =
         link_input_feed(&incoming->input, (struct sr_bytes){data, size}, on_frame, incoming, &err);
-    if (status != SR_OK && !incoming->is_ending) {
+    if (status != SR_OK && !incoming->is_closing) {
         sr_err_prefix(&err, "malformed frame");
-        end_with_warning(incoming, err.text);
+        close_with_warning(incoming, err.text);
     }
 }
 
@@ -264,9 +264,9 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
 {
     struct incoming *incoming = arg;
     struct sr_peers *peers = incoming->peers;
-    if (!incoming->is_ending && incoming->member == NULL && reason->status != SR_OK) {
-        report_stranger(peers, sr_stream_peer_address(stream), reason->text);
-    } else if (!incoming->is_ending && incoming->member != NULL) {
+    if (!incoming->is_closing && incoming->member == NULL && reason->status != SR_OK) {
+        log_unauthenticated(peers, sr_stream_peer_address(stream), reason->text);
+    } else if (!incoming->is_closing && incoming->member != NULL) {
         sr_log(SR_LOG_INFO, "peer", "link closed", "member=%s direction=in reason=\"%s\"",
                incoming->member->name, reason->text);
     }
@@ -284,14 +284,14 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
 static const struct sr_stream_events stream_events = {
     .on_open = on_open, .on_data = on_data, .on_close = on_close};
 
-static void be_a_guest(struct incoming *incoming, uv_os_sock_t fd, uint16_t host)
+static void track_handshake(struct incoming *incoming, uv_os_sock_t fd, uint16_t host)
 {
-    incoming->guest.fd = fd;
-    incoming->guest.host = host;
-    incoming->is_neighbour = members_are_at(incoming->peers, host);
-    struct sr_guest *leaving = sr_guests_enter(guests_of(incoming), &incoming->guest);
-    if (leaving != NULL) {
-        end_with_warning(sr_container(leaving, struct incoming, guest),
+    incoming->handshake.fd = fd;
+    incoming->handshake.host = host;
+    incoming->is_member_host = members_has_host(incoming->peers, host);
+    struct sr_handshake *victim = sr_handshakes_add(handshakes_of(incoming), &incoming->handshake);
+    if (victim != NULL) {
+        close_with_warning(sr_container(victim, struct incoming, handshake),
                          "too many connections at once");
     }
 }
@@ -305,7 +305,7 @@ void incoming_accept(void *arg, uv_os_sock_t fd)
     incoming->stream = sr_stream_accept(peers->loop, fd, peers->server_tls, SR_HANDSHAKE_TIMEOUT_MS,
                                         &stream_events, incoming, &err);
     if (incoming->stream == NULL) {
-        report_stranger(peers, "?", err.text);
+        log_unauthenticated(peers, "?", err.text);
         sr_free(incoming);
         return;
     }
@@ -317,19 +317,19 @@ void incoming_accept(void *arg, uv_os_sock_t fd)
     incoming->next = peers->incoming;
     peers->incoming = incoming;
     peers->references++;
-    be_a_guest(incoming, fd, host);
+    track_handshake(incoming, fd, host);
 }
 
 void incoming_tick(struct incoming *incoming, uint64_t now_ns)
 {
     link_input_trim(&incoming->input);
-    if (!incoming->is_ending && now_ns - incoming->last_receive_ns > LINK_IDLE_TIMEOUT_NS) {
-        end_with_warning(incoming, "silent for too long");
-    } else if (!incoming->is_ending &&
-               handover_is_overdue(incoming->stream, &incoming->dropped_ca_ticks)) {
-        end_with_warning(incoming, "its certificate is no longer trusted");
-    } else if (incoming->guest.is_in &&
+    if (!incoming->is_closing && now_ns - incoming->last_receive_ns > LINK_IDLE_TIMEOUT_NS) {
+        close_with_warning(incoming, "silent for too long");
+    } else if (!incoming->is_closing &&
+               migration_is_overdue(incoming->stream, &incoming->dropped_ca_ticks)) {
+        close_with_warning(incoming, "its certificate is no longer trusted");
+    } else if (incoming->handshake.is_pending &&
                now_ns - incoming->accepted_ns > SR_HANDSHAKE_TIMEOUT_MS * UINT64_C(1000000)) {
-        end_with_warning(incoming, "no hello in time"); /* though it sends a byte now and then */
+        close_with_warning(incoming, "no hello in time"); /* though it sends a byte now and then */
     }
 }

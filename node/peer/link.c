@@ -46,11 +46,11 @@ static int check_announced(const struct link_input *input, const uint8_t *frame,
 }
 
 /* A frame has begun in partial. Move what is missing of it there from *data. */
-static int complete_partial(struct link_input *input, struct sr_bytes *data, bool *ret_whole,
+static int complete_partial(struct link_input *input, struct sr_bytes *data, bool *ret_complete,
                             struct sr_err *err)
 {
     size_t wanted = LENGTH_BYTES;
-    *ret_whole = false;
+    *ret_complete = false;
     for (;;) {
         if (input->partial.size >= LENGTH_BYTES) {
             int status = check_announced(input, input->partial.data, err);
@@ -60,13 +60,13 @@ static int complete_partial(struct link_input *input, struct sr_bytes *data, boo
             wanted = LENGTH_BYTES + sr_get_u32(input->partial.data);
         }
         if (input->partial.size >= wanted && wanted > LENGTH_BYTES) {
-            *ret_whole = true;
+            *ret_complete = true;
             return SR_OK;
         }
         size_t missing = wanted - input->partial.size;
         size_t moved = missing < data->size ? missing : data->size;
         if (moved == 0) {
-            *ret_whole = missing == 0; /* a frame of no bytes: sr_frame_take will refuse it */
+            *ret_complete = missing == 0; /* a frame of no bytes: sr_frame_take will refuse it */
             return SR_OK;
         }
         sr_buf_append(&input->partial, data->data, moved);
@@ -78,7 +78,7 @@ static int complete_partial(struct link_input *input, struct sr_bytes *data, boo
 /* Take one frame from @data and hand it over. SR_AGAIN when it is not whole. @has_more: more bytes
  * follow @data. */
 static int take_frame(struct link_input *input, struct sr_bytes data, bool has_more,
-                      link_frame_cb *on_frame, void *arg, size_t *ret_used, bool *ret_go_on,
+                      link_frame_cb *on_frame, void *arg, size_t *ret_used, bool *ret_keep_reading,
                       struct sr_err *err)
 {
     if (data.size >= LENGTH_BYTES) {
@@ -92,7 +92,7 @@ static int take_frame(struct link_input *input, struct sr_bytes data, bool has_m
     int status = sr_frame_take(data.data, data.size, &input->arena, &frame, ret_used, err);
     if (status == SR_OK) {
         input->has_more = has_more || *ret_used < data.size;
-        *ret_go_on = on_frame(arg, &frame);
+        *ret_keep_reading = on_frame(arg, &frame);
     }
     return status;
 }
@@ -101,24 +101,24 @@ int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_c
                     void *arg, struct sr_err *err)
 {
     sr_check(input->frame_bytes_max > 0); /* link_input_init was called */
-    bool go_on = true;
+    bool keep_reading = true;
     size_t used = 0;
     if (input->partial.size > 0) {
-        bool whole = false;
-        int status = complete_partial(input, &data, &whole, err);
-        if (status != SR_OK || !whole) {
+        bool is_complete = false;
+        int status = complete_partial(input, &data, &is_complete, err);
+        if (status != SR_OK || !is_complete) {
             return status;
         }
         struct sr_bytes frame = {input->partial.data, input->partial.size};
-        status = take_frame(input, frame, data.size > 0, on_frame, arg, &used, &go_on, err);
+        status = take_frame(input, frame, data.size > 0, on_frame, arg, &used, &keep_reading, err);
         sr_check(status != SR_AGAIN);
         if (status != SR_OK) {
             return status;
         }
         sr_buf_clear(&input->partial);
     }
-    while (go_on && data.size > 0) {
-        int status = take_frame(input, data, false, on_frame, arg, &used, &go_on, err);
+    while (keep_reading && data.size > 0) {
+        int status = take_frame(input, data, false, on_frame, arg, &used, &keep_reading, err);
         if (status == SR_AGAIN) {
             sr_buf_append(&input->partial, data.data, data.size);
             return SR_OK;
@@ -155,7 +155,7 @@ static void send_hello(struct sr_stream *stream, Strongroom__Hello *hello)
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     envelope.hello = hello;
-    struct sr_buf *out = sr_stream_gather(stream);
+    struct sr_buf *out = sr_stream_write_buffer(stream);
     if (out != NULL) {
         sr_frame_append(out, &envelope, NULL, 0);
         sr_stream_flush(stream);

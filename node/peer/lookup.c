@@ -42,7 +42,7 @@ static void on_resolved(uv_getaddrinfo_t *lookup, int status, struct addrinfo *f
     members_unreference(outgoing->member);
 }
 
-void outgoing_look_up(struct outgoing *outgoing)
+void outgoing_resolve(struct outgoing *outgoing)
 {
     char host[SR_HOST_TEXT_MAX];
     char port[6];

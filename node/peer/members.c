@@ -28,7 +28,7 @@ struct member *members_find(const struct sr_peers *peers, uint64_t id)
     return NULL;
 }
 
-bool members_are_at(const struct sr_peers *peers, uint16_t host)
+bool members_has_host(const struct sr_peers *peers, uint16_t host)
 {
     for (const struct member *at = peers->members; at != NULL; at = at->next) {
         if (!at->is_leaving && (at->host_reached == host || at->host_seen == host)) {
@@ -150,7 +150,7 @@ static void set_address(struct member *member, const char *address)
 }
 
 /* Whether the node that we are linked to has another data directory than the record says now. */
-static bool is_impostor(const struct member *member, const struct sr_peer_member *wanted)
+static bool has_other_incarnation(const struct member *member, const struct sr_peer_member *wanted)
 {
     return wanted->incarnation != 0 && member->incarnation != 0 &&
            wanted->incarnation != member->incarnation;
@@ -164,7 +164,7 @@ static bool is_wanted(const struct member *member, const struct sr_peer_member *
     for (size_t i = 0; i < member_count; i++) {
         if (members[i].id == member->id) {
             return strcmp(members[i].name, member->name) == 0 && can_be_linked(&members[i]) &&
-                   !is_impostor(member, &members[i]);
+                   !has_other_incarnation(member, &members[i]);
         }
     }
     return false;

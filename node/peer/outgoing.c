@@ -12,7 +12,7 @@
 #include "node/net/address.h"
 #include "node/peer/peers_internal.h"
 
-static uint64_t draw_number(void)
+static uint64_t random_u64(void)
 {
     uint64_t number = 0;
     sr_check(getrandom(&number, sizeof(number), 0) == (ssize_t)sizeof(number));
@@ -42,7 +42,7 @@ void outgoing_wait(struct outgoing *outgoing)
 {
     /* A random time between half and all of the back-off, so that members that lost the same peer
      * do not come back all at once. */
-    uint64_t delay_ms = outgoing->backoff_ms / 2 + draw_number() % (outgoing->backoff_ms / 2 + 1);
+    uint64_t delay_ms = outgoing->backoff_ms / 2 + random_u64() % (outgoing->backoff_ms / 2 + 1);
     outgoing->backoff_ms *= 2;
     if (outgoing->backoff_ms > BACKOFF_MAX_MS) {
         outgoing->backoff_ms = BACKOFF_MAX_MS;
@@ -61,11 +61,11 @@ void outgoing_retry_later(struct outgoing *outgoing, const struct sr_err *reason
 /* End the connection for a reason that the stream does not know. on_close does the rest. */
 static void drop_link(struct outgoing *outgoing, const struct sr_err *reason)
 {
-    sr_check(outgoing->stream != NULL && outgoing->state != OUTGOING_ENDING);
+    sr_check(outgoing->stream != NULL && outgoing->state != OUTGOING_CLOSING);
     bool was_up = outgoing->state == OUTGOING_UP;
-    outgoing->state = OUTGOING_ENDING;
+    outgoing->state = OUTGOING_CLOSING;
     outgoing->problem = *reason;
-    handover_cancel(outgoing);
+    migration_cancel(outgoing);
     uv_timer_stop(&outgoing->timer);
     sr_stream_close(outgoing->stream, true);
     if (was_up) {
@@ -78,9 +78,9 @@ static void on_open(void *arg, struct sr_stream *stream)
 {
     struct outgoing *outgoing = arg;
     sr_check(outgoing->state == OUTGOING_CONNECTING);
-    outgoing->state = OUTGOING_GREETING;
-    outgoing->session = (uint64_t)outgoing->peers->process << 32 | (draw_number() >> 32);
-    outgoing->greeted_ns = sr_clock_monotonic_ns();
+    outgoing->state = OUTGOING_HELLO_SENT;
+    outgoing->session = (uint64_t)outgoing->peers->process << 32 | (random_u64() >> 32);
+    outgoing->hello_sent_ns = sr_clock_monotonic_ns();
     uv_timer_start(&outgoing->timer, on_timer, HELLO_TIMEOUT_MS / 10, HELLO_TIMEOUT_MS / 10);
     link_send_hello(outgoing->peers, stream, outgoing->member->id, outgoing->session);
 }
@@ -92,7 +92,7 @@ void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns)
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_PING;
     envelope.ping = &ping;
-    struct sr_buf *out = sr_stream_gather(outgoing->stream);
+    struct sr_buf *out = sr_stream_write_buffer(outgoing->stream);
     if (out == NULL) {
         return;
     }
@@ -134,7 +134,7 @@ bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_st
     return true;
 }
 
-static void come_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
+static void set_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
 {
     outgoing->state = OUTGOING_UP;
     outgoing->input.frame_bytes_max = HELLO_FRAME_BYTES_MAX; /* pongs are small too */
@@ -151,7 +151,7 @@ static void come_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
     }
 }
 
-static void take_pong(struct outgoing *outgoing, const Strongroom__Pong *pong)
+static void handle_pong(struct outgoing *outgoing, const Strongroom__Pong *pong)
 {
     if (pong->sent_ns < outgoing->up_since_ns || pong->sent_ns > outgoing->ping_ns) {
         return; /* it does not answer a ping of this connection */
@@ -163,7 +163,7 @@ static void take_pong(struct outgoing *outgoing, const Strongroom__Pong *pong)
     outgoing->backoff_ms = BACKOFF_MIN_MS;
     outgoing->reported[0] = '\0';
     if (pong->sent_ns == outgoing->ping_ns) {
-        handover_drained(outgoing);
+        migration_drained(outgoing);
     }
 }
 
@@ -172,7 +172,7 @@ static void on_hello_response(struct outgoing *outgoing, const Strongroom__Hello
     struct sr_peers *peers = outgoing->peers;
     struct sr_err err = {0};
     if (outgoing_check_response(outgoing, outgoing->stream, hello, &err)) {
-        come_up(outgoing, hello);
+        set_up(outgoing, hello);
         return;
     }
     bool is_removed = reports_removal(outgoing, hello);
@@ -186,29 +186,29 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
 {
     struct outgoing *outgoing = arg;
     Strongroom__Envelope__MessageCase kind = frame->envelope->message_case;
-    if (outgoing->state == OUTGOING_GREETING && kind == STRONGROOM__ENVELOPE__MESSAGE_HELLO) {
+    if (outgoing->state == OUTGOING_HELLO_SENT && kind == STRONGROOM__ENVELOPE__MESSAGE_HELLO) {
         on_hello_response(outgoing, frame->envelope->hello);
     } else if (outgoing->state == OUTGOING_UP && kind == STRONGROOM__ENVELOPE__MESSAGE_PONG) {
-        take_pong(outgoing, frame->envelope->pong);
+        handle_pong(outgoing, frame->envelope->pong);
     } else {
         struct sr_err err;
         sr_err_set(&err, SR_INVALID, "a message of kind %d where none is expected", (int)kind);
         drop_link(outgoing, &err);
     }
-    return outgoing->state == OUTGOING_GREETING || outgoing->state == OUTGOING_UP;
+    return outgoing->state == OUTGOING_HELLO_SENT || outgoing->state == OUTGOING_UP;
 }
 
 static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, size_t size)
 {
     struct outgoing *outgoing = arg;
     (void)stream;
-    if (outgoing->state == OUTGOING_ENDING) {
+    if (outgoing->state == OUTGOING_CLOSING) {
         return;
     }
     struct sr_err err = {0};
     int status =
         link_input_feed(&outgoing->input, (struct sr_bytes){data, size}, on_frame, outgoing, &err);
-    if (status != SR_OK && outgoing->state != OUTGOING_ENDING) {
+    if (status != SR_OK && outgoing->state != OUTGOING_CLOSING) {
         sr_err_prefix(&err, "malformed frame");
         drop_link(outgoing, &err);
     }
@@ -220,15 +220,15 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     struct sr_peers *peers = outgoing->peers;
     (void)stream;
     bool was_up = outgoing->state == OUTGOING_UP;
-    struct sr_err why = outgoing->problem.status == SR_OK ? *reason : outgoing->problem;
+    struct sr_err cause = outgoing->problem.status == SR_OK ? *reason : outgoing->problem;
     outgoing->problem = (struct sr_err){0};
-    handover_cancel(outgoing);
+    migration_cancel(outgoing);
     outgoing->dropped_ca_ticks = 0;
     outgoing->stream = NULL;
     link_input_close(&outgoing->input);
     if (!peers->is_closing && !outgoing->member->is_leaving) {
         uv_timer_stop(&outgoing->timer);
-        outgoing_retry_later(outgoing, &why);
+        outgoing_retry_later(outgoing, &cause);
         if (was_up) {
             sr_gauge_set(&outgoing->member->metrics.up, 0);
             peers->events.on_link(peers->arg, outgoing->member->id, false);
@@ -264,7 +264,7 @@ void outgoing_start(struct outgoing *outgoing)
     if (sr_address_numeric(outgoing->member->address, &address, NULL) == SR_OK) {
         outgoing_connect(outgoing, (struct sockaddr *)&address);
     } else {
-        outgoing_look_up(outgoing);
+        outgoing_resolve(outgoing);
     }
 }
 
@@ -275,7 +275,7 @@ static void on_timer(uv_timer_t *timer)
         outgoing_start(outgoing);
         return;
     }
-    if (sr_clock_monotonic_ns() - outgoing->greeted_ns < HELLO_TIMEOUT_MS * UINT64_C(1000000)) {
+    if (sr_clock_monotonic_ns() - outgoing->hello_sent_ns < HELLO_TIMEOUT_MS * UINT64_C(1000000)) {
         return;
     }
     struct sr_err err;
@@ -283,7 +283,7 @@ static void on_timer(uv_timer_t *timer)
     drop_link(outgoing, &err);
 }
 
-void outgoing_hurry(struct outgoing *outgoing)
+void outgoing_connect_now(struct outgoing *outgoing)
 {
     if (outgoing->state == OUTGOING_WAITING && !outgoing->peers->is_closing) {
         uv_timer_stop(&outgoing->timer);
@@ -296,12 +296,12 @@ void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns)
     if (outgoing->state != OUTGOING_UP) {
         return;
     }
-    if (handover_is_overdue(outgoing->stream, &outgoing->dropped_ca_ticks)) {
+    if (migration_is_overdue(outgoing->stream, &outgoing->dropped_ca_ticks)) {
         drop_link(outgoing, &(struct sr_err){SR_NETWORK, "its certificate is no longer trusted"});
         return;
     }
-    handover_tick(outgoing);
-    if (outgoing->handover.state >= HANDOVER_DRAINING) {
+    migration_tick(outgoing);
+    if (outgoing->migration.state >= MIGRATION_DRAINING) {
         return;
     }
     /* On a slow line with much to send, pongs come late. While its backlog shrinks, the link is
@@ -339,10 +339,10 @@ void outgoing_move(struct outgoing *outgoing)
 {
     outgoing->backoff_ms = BACKOFF_MIN_MS;
     if (outgoing->state == OUTGOING_WAITING) {
-        outgoing_hurry(outgoing);
+        outgoing_connect_now(outgoing);
     } else if (outgoing->state == OUTGOING_RESOLVING) {
         outgoing->is_moved = true;
-    } else if (outgoing->state != OUTGOING_ENDING) {
+    } else if (outgoing->state != OUTGOING_CLOSING) {
         struct sr_err err;
         sr_err_set(&err, SR_NETWORK, "the member's address has changed");
         drop_link(outgoing, &err);
@@ -358,9 +358,9 @@ void outgoing_close(struct outgoing *outgoing, bool abort)
         uv_cancel((uv_req_t *)&outgoing->lookup); /* on_resolved comes in any case */
     }
     if (outgoing->stream != NULL) {
-        outgoing->state = OUTGOING_ENDING;
+        outgoing->state = OUTGOING_CLOSING;
         sr_gauge_set(&outgoing->member->metrics.up, 0);
-        handover_cancel(outgoing);
+        migration_cancel(outgoing);
         sr_stream_close(outgoing->stream, abort);
     }
 }

@@ -70,8 +70,8 @@ static struct sr_peers *peers_new(const struct sr_peers_options *options)
     peers->process |= 1; /* 0 would mean no process */
     peers->events = options->events;
     peers->arg = options->arg;
-    peers->strangers.slots = STRANGERS_MAX;
-    peers->neighbours.slots = NEIGHBOURS_MAX;
+    peers->unknown_hosts.slots = UNKNOWN_HOST_HANDSHAKES_MAX;
+    peers->member_hosts.slots = MEMBER_HOST_HANDSHAKES_MAX;
     peers->metrics_mutex = sr_alloc(sizeof(*peers->metrics_mutex));
     sr_check(pthread_mutex_init(peers->metrics_mutex, NULL) == 0);
     return peers;
@@ -151,7 +151,7 @@ static void close_links(struct sr_peers *peers, bool abort)
     }
 }
 
-static void on_farewell_over(uv_timer_t *timer)
+static void on_close_timeout(uv_timer_t *timer)
 {
     close_links(timer->data, true);
 }
@@ -190,12 +190,12 @@ void sr_peers_close(struct sr_peers *peers, void (*done)(void *arg), void *arg)
     peers->done_arg = arg;
     sr_listener_close(peers->listener, on_listener_closed, peers);
     close_links(peers, false);
-    uv_timer_start(&peers->tick, on_farewell_over, LINK_CLOSE_TIMEOUT_MS, 0);
+    uv_timer_start(&peers->tick, on_close_timeout, LINK_CLOSE_TIMEOUT_MS, 0);
 }
 
 /* Messages that came with a later feature level. A member with an earlier one would take them for
  * malformed frames. */
-static bool is_known_to(const struct member *to, const Strongroom__Envelope *envelope)
+static bool is_supported_by(const struct member *to, const Strongroom__Envelope *envelope)
 {
     switch (envelope->message_case) {
     case STRONGROOM__ENVELOPE__MESSAGE_MEMBERS:
@@ -212,16 +212,16 @@ bool sr_peers_send(struct sr_peers *peers, uint64_t member, const Strongroom__En
                    const struct sr_bytes *payload, size_t payload_count)
 {
     struct member *to = members_find(peers, member);
-    if (to == NULL || !is_known_to(to, envelope)) {
+    if (to == NULL || !is_supported_by(to, envelope)) {
         return false;
     }
     struct outgoing *outgoing = &to->outgoing;
     struct sr_buf *out = NULL;
     if (outgoing->state == OUTGOING_UP &&
-        sr_stream_pending(outgoing->stream) + outgoing->handover.held.size <
+        sr_stream_pending(outgoing->stream) + outgoing->migration.held.size <
             sr_budget(SR_BUDGET_PEER_WRITES)) {
-        out = outgoing->handover.state >= HANDOVER_DRAINING ? &outgoing->handover.held
-                                                            : sr_stream_gather(outgoing->stream);
+        out = outgoing->migration.state >= MIGRATION_DRAINING ? &outgoing->migration.held
+                                                            : sr_stream_write_buffer(outgoing->stream);
     }
     if (out == NULL) {
         sr_count(&to->metrics.dropped_messages, 1);

@@ -48,8 +48,8 @@
 #define HELLO_FRAME_BYTES_MAX 4096
 /* How many incoming connections may still owe their hello. Those from hosts of members (neighbours)
  * have places of their own, which strangers cannot take. */
-#define STRANGERS_MAX  128
-#define NEIGHBOURS_MAX 32
+#define UNKNOWN_HOST_HANDSHAKES_MAX  128
+#define MEMBER_HOST_HANDSHAKES_MAX 32
 /* How long links may take, at the end, to send what is queued. */
 #define LINK_CLOSE_TIMEOUT_MS 500
 #define REASON_MAX  256
@@ -70,19 +70,19 @@ enum outgoing_state {
     OUTGOING_WAITING,
     OUTGOING_RESOLVING,
     OUTGOING_CONNECTING,
-    OUTGOING_GREETING,
+    OUTGOING_HELLO_SENT,
     OUTGOING_UP,
-    OUTGOING_ENDING
+    OUTGOING_CLOSING
 };
 
 /* A link that is UP moves to a new connection: see handover.c. */
-struct handover {
-    enum { HANDOVER_NONE, HANDOVER_CONNECTING, HANDOVER_DRAINING, HANDOVER_GREETING } state;
+struct migration {
+    enum { MIGRATION_NONE, MIGRATION_CONNECTING, MIGRATION_DRAINING, MIGRATION_HELLO_SENT } state;
     struct sr_stream *stream;
     struct link_input input;
     struct sr_buf held;  /* frames that wait, from DRAINING on */
     unsigned ticks;      /* since they wait */
-    unsigned rest_ticks; /* after a failure */
+    unsigned backoff_ticks; /* after a failure */
 };
 
 /* For how many ticks a link may stay after its CA was dropped: the time for a handover. */
@@ -94,7 +94,7 @@ struct outgoing {
     enum outgoing_state state;
     bool is_moved;    /* RESOLVING an old address of the member */
     uv_timer_t timer; /* WAITING: the next attempt; GREETING: checks whether it takes too long */
-    uint64_t greeted_ns;
+    uint64_t hello_sent_ns;
     uv_getaddrinfo_t lookup;
     struct sr_stream *stream; /* from CONNECTING to on_close */
     struct link_input input;
@@ -108,15 +108,15 @@ struct outgoing {
     unsigned pings_outstanding;
     uint64_t sent_bytes_at_ping;
     bool has_backlog_at_ping;
-    struct handover handover;
+    struct migration migration;
     unsigned dropped_ca_ticks;
 };
 
 /* The processes that came as the same member: see twins.c. Each is known by the first half of its
  * sessions; 0: none. */
-struct twins {
+struct duplicate {
     uint32_t process; /* the last one that was accepted */
-    uint32_t before;  /* the one before it */
+    uint32_t previous;  /* the one before it */
     uint32_t rejected; /* the one that came second while the first still ran */
 };
 
@@ -138,7 +138,7 @@ struct member {
     struct sr_log_rate rejections;
     struct outgoing outgoing;
     struct incoming *current; /* whose frames are delivered */
-    struct twins twins;
+    struct duplicate duplicate;
     struct sr_peer_metrics metrics;
 };
 
@@ -152,9 +152,9 @@ struct incoming {
     uint64_t sequence; /* counts accepts: the larger, the newer */
     uint64_t accepted_ns;
     uint64_t last_receive_ns;
-    struct sr_guest guest; /* until its hello was accepted */
-    bool is_neighbour;     /* from the host of a member */
-    bool is_ending;
+    struct sr_handshake handshake; /* until its hello was accepted */
+    bool is_member_host;     /* from the host of a member */
+    bool is_closing;
     unsigned dropped_ca_ticks;
 };
 
@@ -174,8 +174,8 @@ struct sr_peers {
     size_t removed_count;
     pthread_mutex_t *metrics_mutex; /* apart, so that readers of a const struct can lock it */
     struct incoming *incoming;
-    struct sr_guests strangers;
-    struct sr_guests neighbours;
+    struct sr_handshakes unknown_hosts;
+    struct sr_handshakes member_hosts;
     uint64_t accepted;
     struct bulk_call *bulk_calls; /* threads that serve bulk connections */
     atomic_bool is_bulk_stopped;
@@ -185,8 +185,8 @@ struct sr_peers {
     uv_timer_t tick;
     size_t references; /* how many there still are of: the listener, members, incoming links */
     bool is_closing;
-    char stranger_reported[REASON_MAX]; /* the last refusal of a stranger that was logged */
-    uint64_t stranger_reported_ns;
+    char unauthenticated_logged[REASON_MAX]; /* the last refusal of a stranger that was logged */
+    uint64_t unauthenticated_logged_ns;
     void (*done)(void *arg);
     void *done_arg;
 };
@@ -198,7 +198,7 @@ void peers_unreference(struct sr_peers *peers);
 /* The other member with this id, or NULL. */
 struct member *members_find(const struct sr_peers *peers, uint64_t id);
 /* Whether some other member is at @host (see sr_host_slot), as far as we know. */
-bool members_are_at(const struct sr_peers *peers, uint16_t host);
+bool members_has_host(const struct sr_peers *peers, uint16_t host);
 bool members_is_removed(const struct sr_peers *peers, uint64_t id);
 void members_unreference(struct member *member);
 
@@ -259,13 +259,13 @@ void bulk_reap(struct sr_peers *peers, bool all);
 
 /* handover.c */
 /* Begin one if the certificates call for it, or end one that takes too long. */
-void handover_tick(struct outgoing *outgoing);
+void migration_tick(struct outgoing *outgoing);
 /* The newest ping was answered. */
-void handover_drained(struct outgoing *outgoing);
+void migration_drained(struct outgoing *outgoing);
 /* Stay with the old connection, which gets the frames that wait. Fine if there is no handover. */
-void handover_cancel(struct outgoing *outgoing);
+void migration_cancel(struct outgoing *outgoing);
 /* Call it once a tick. Whether @stream has to end for its certificate; @ticks counts for that. */
-bool handover_is_overdue(struct sr_stream *stream, unsigned *ticks);
+bool migration_is_overdue(struct sr_stream *stream, unsigned *ticks);
 
 /* outgoing.c */
 extern const struct sr_stream_events outgoing_events;
@@ -278,7 +278,7 @@ void outgoing_start(struct outgoing *outgoing);
 /* The member's address has changed. */
 void outgoing_move(struct outgoing *outgoing);
 /* The member has just shown that it runs: connect now, not after the back-off. */
-void outgoing_hurry(struct outgoing *outgoing);
+void outgoing_connect_now(struct outgoing *outgoing);
 void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns);
 void outgoing_close(struct outgoing *outgoing, bool abort);
 /* Make the next attempt after a pause. */
@@ -290,7 +290,7 @@ void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address)
 
 /* lookup.c */
 /* Look up the member's host, and then connect or retry later. */
-void outgoing_look_up(struct outgoing *outgoing);
+void outgoing_resolve(struct outgoing *outgoing);
 
 /* incoming.c */
 /* @arg: the peers. */

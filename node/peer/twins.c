@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "node/peer/peers_internal.h"
 
-static void report_twins(const struct member *member, const char *kept, const char *rejected)
+static void log_duplicate(const struct member *member, const char *kept, const char *rejected)
 {
     sr_log(SR_LOG_ERROR, "peer", "two nodes run as one member: was its machine cloned?",
            "member=%s kept=%s refused=%s advice=\"stop the clone at once: it has the same "
@@ -27,24 +27,24 @@ bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, con
                   struct rejection *rejection)
 {
     uint32_t process = (uint32_t)(hello->session >> 32);
-    struct twins *twins = &member->twins;
-    if (process == twins->process) {
+    struct duplicate *duplicate = &member->duplicate;
+    if (process == duplicate->process) {
         return false;
     }
-    if (process == twins->rejected && member->current != NULL) {
+    if (process == duplicate->rejected && member->current != NULL) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__SUPERSEDED,
                     "another node runs as member %s, too: one of the two machines is a clone and "
                     "has to be stopped",
                     member->name);
         return true;
     }
-    if (process == twins->before) {
+    if (process == duplicate->previous) {
         const char *other =
             member->current == NULL ? "?" : sr_stream_peer_address(member->current->stream);
-        report_twins(member, address, other);
-        twins->rejected = twins->process;
+        log_duplicate(member, address, other);
+        duplicate->rejected = duplicate->process;
     }
-    twins->before = twins->process;
-    twins->process = process;
+    duplicate->previous = duplicate->process;
+    duplicate->process = process;
     return false;
 }

@@ -19,21 +19,21 @@
 #include "node/rpc/internal.h"
 
 #define BACKLOG           4096
-#define ACCEPTS_PER_TURN  64
-#define COMPLAIN_EVERY_NS (1000ULL * 1000000ULL)
+#define ACCEPT_BATCH  64
+#define LOG_INTERVAL_NS (1000ULL * 1000000ULL)
 
 static int open_reserve(void)
 {
     return open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
 
-static void complain(struct rpc_acceptor *acceptor, const char *reason)
+static void log_rejection(struct rpc_acceptor *acceptor, const char *reason)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    if (acceptor->complained_ns != 0 && now_ns - acceptor->complained_ns < COMPLAIN_EVERY_NS) {
+    if (acceptor->logged_ns != 0 && now_ns - acceptor->logged_ns < LOG_INTERVAL_NS) {
         return;
     }
-    acceptor->complained_ns = now_ns;
+    acceptor->logged_ns = now_ns;
     sr_log(SR_LOG_WARN, "rpc", "connections refused", "reason=\"%s\" refused_total=%llu", reason,
            (unsigned long long)sr_counter_read(&acceptor->rpc->metrics.rejected));
 }
@@ -61,7 +61,7 @@ static bool reject_with_reserve(struct rpc_acceptor *acceptor)
         sr_count(&acceptor->rpc->metrics.rejected, 1);
     }
     acceptor->reserve_fd = open_reserve();
-    complain(acceptor, "out of file descriptors");
+    log_rejection(acceptor, "out of file descriptors");
     return fd >= 0;
 }
 
@@ -72,12 +72,12 @@ const char *rpc_acceptor_check_limits(const struct sr_rpc *rpc, uint16_t host)
     if (sr_gauge_read(&rpc->admitted) >= slots) {
         return "too many connections";
     }
-    return sr_gauge_read(&rpc->held[host]) >= slots - slots / 4
+    return sr_gauge_read(&rpc->admitted_by_host[host]) >= slots - slots / 4
                ? "too many connections of one host"
                : NULL;
 }
 
-static void hand_out(struct rpc_acceptor *acceptor, int fd)
+static void assign_connection(struct rpc_acceptor *acceptor, int fd)
 {
     struct sr_rpc *rpc = acceptor->rpc;
     uint16_t host = sr_host_slot_of(fd);
@@ -85,7 +85,7 @@ static void hand_out(struct rpc_acceptor *acceptor, int fd)
     if (rejection != NULL) {
         close(fd);
         sr_count(&rpc->metrics.rejected, 1);
-        complain(acceptor, rejection);
+        log_rejection(acceptor, rejection);
         return;
     }
     sr_gauge_add(&rpc->metrics.connections, 1);
@@ -103,7 +103,7 @@ static bool accept_one(struct rpc_acceptor *acceptor)
 {
     int fd = accept4(acceptor->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0) {
-        hand_out(acceptor, fd);
+        assign_connection(acceptor, fd);
         return true;
     }
     switch (errno) {
@@ -119,7 +119,7 @@ static bool accept_one(struct rpc_acceptor *acceptor)
         }
         break;
     default:
-        complain(acceptor, "accept failed");
+        log_rejection(acceptor, "accept failed");
         break;
     }
     pause_polling(acceptor); /* until the next tick; otherwise the loop would spin */
@@ -131,7 +131,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     struct rpc_acceptor *acceptor = poll->data;
     (void)status;
     (void)events;
-    for (unsigned i = 0; i < ACCEPTS_PER_TURN && accept_one(acceptor); i++) {
+    for (unsigned i = 0; i < ACCEPT_BATCH && accept_one(acceptor); i++) {
     }
 }
 

@@ -25,9 +25,9 @@
 #define TINY_BYTES ((size_t)1024)
 /* How long a body may take before its rate is measured; less when others need the memory. */
 #define BODY_GRACE_NS    (30 * SECOND_NS)
-#define PRESSED_GRACE_NS (5 * SECOND_NS)
+#define PRESSURE_GRACE_NS (5 * SECOND_NS)
 /* Whoever reaches this rate, in bytes a second, is never ended. */
-#define PRESSED_RATE_MAX (16 * SR_BODY_RATE_MIN)
+#define PRESSURE_RATE_MAX (16 * SR_BODY_RATE_MIN)
 
 static struct sr_rpc_metrics *metrics_of(const struct rpc_call *call)
 {
@@ -49,8 +49,8 @@ static bool is_large(const struct rpc_call *call)
 static bool has_space(const struct rpc_call *call)
 {
     const struct rpc_connection *connection = call->connection;
-    bool crowded = held(&metrics_of(call)->arriving_bytes) > sr_budget(SR_BUDGET_BODIES) / 2;
-    size_t allowed = crowded ? 0 : sr_budget(SR_BUDGET_CONNECTION_BODIES);
+    bool under_pressure = held(&metrics_of(call)->arriving_bytes) > sr_budget(SR_BUDGET_BODIES) / 2;
+    size_t allowed = under_pressure ? 0 : sr_budget(SR_BUDGET_CONNECTION_BODIES);
     return connection->large_bytes == 0 || connection->large_bytes + call->body_expected <= allowed;
 }
 
@@ -62,7 +62,7 @@ static void admit_body(struct rpc_call *call)
     size_t missing = GRPC_PREFIX_BYTES + call->body_expected - RPC_STREAM_WINDOW_BYTES;
     call->large_bytes = call->body_expected;
     connection->large_bytes += call->large_bytes;
-    call->began_ns = sr_clock_monotonic_ns();
+    call->transfer_started_ns = sr_clock_monotonic_ns();
     call->received_before = connection->received_bytes;
     nghttp2_submit_window_update(connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
                                  (int32_t)missing);
@@ -111,25 +111,25 @@ void rpc_budget_arrived(struct rpc_call *call, size_t size)
 bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
 {
     bool is_arriving =
-        call->state == RPC_CALL_BODY || (call->is_stream && call->state == RPC_CALL_HANDED);
+        call->state == RPC_CALL_BODY || (call->is_stream && call->state == RPC_CALL_DISPATCHED);
     size_t half = sr_budget(SR_BUDGET_BODIES) / 2;
     size_t limit = rpc_is_unauthenticated(call->connection) ? half : 3 * half;
     return is_arriving && call->arriving_bytes + size > TINY_BYTES &&
            held(&metrics_of(call)->arriving_bytes) + size > limit;
 }
 
-bool rpc_budget_may_hand(const struct rpc_call *call)
+bool rpc_budget_can_dispatch(const struct rpc_call *call)
 {
     const struct rpc_loop *loop = call->connection->loop;
     /* A compressed message can grow to the largest size. Unpacking takes time, that of JSON, too.
      */
     bool is_compressed = call->prefix[0] == 1;
-    bool takes_time = is_compressed || call->json != NULL;
+    bool needs_decoding = is_compressed || call->json != NULL;
     size_t size = is_compressed ? loop->rpc->message_bytes_max : call->body.size;
     size_t served = held(&loop->rpc->metrics.served_bytes);
     size_t limit = sr_budget(SR_BUDGET_SERVED) / (rpc_is_unauthenticated(call->connection) ? 2 : 1);
     return (size <= FREE_BYTES || served == 0 || served + size <= limit) &&
-           (!takes_time || loop->inflated_bytes < SR_MESSAGE_BYTES_MAX);
+           (!needs_decoding || loop->inflated_bytes < SR_MESSAGE_BYTES_MAX);
 }
 
 void rpc_budget_inflated(struct rpc_call *call, size_t size)
@@ -142,7 +142,7 @@ void rpc_budget_inflated(struct rpc_call *call, size_t size)
     call->large_bytes = large;
 }
 
-void rpc_budget_hand(struct rpc_call *call)
+void rpc_budget_dispatch(struct rpc_call *call)
 {
     sr_check(call->served_bytes == 0 && call->read_bytes == 0);
     sr_gauge_add(&metrics_of(call)->arriving_bytes, -(int64_t)call->arriving_bytes);
@@ -151,7 +151,7 @@ void rpc_budget_hand(struct rpc_call *call)
     sr_gauge_add(&metrics_of(call)->served_bytes, (int64_t)call->served_bytes);
 }
 
-void rpc_budget_gathered(struct rpc_call *call, size_t size)
+void rpc_budget_set_buffered(struct rpc_call *call, size_t size)
 {
     sr_gauge_add(&metrics_of(call)->arriving_bytes, (int64_t)size - (int64_t)call->arriving_bytes);
     call->arriving_bytes = size;
@@ -172,7 +172,7 @@ bool rpc_call_read(struct sr_call *public_call)
     return true;
 }
 
-void rpc_budget_leave(struct rpc_call *call)
+void rpc_budget_release(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
     sr_check(connection->large_bytes >= call->large_bytes);
@@ -200,7 +200,7 @@ void rpc_budget_set_response(struct rpc_call *call, size_t size)
 
 /* The larger an answer has become, the more of the memory it may use. So the answers that began
  * last give up, and those that are almost complete go on. */
-bool rpc_call_gather(struct sr_call *public_call, size_t size)
+bool rpc_call_reserve(struct sr_call *public_call, size_t size)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     size_t half = sr_budget(SR_BUDGET_RESPONSES) / 2;
@@ -231,12 +231,12 @@ static void set_rate(struct rpc_pressure *pressure, bool needed, uint64_t now_ns
         *pressure = (struct rpc_pressure){0};
     } else if (pressure->rate == 0 || now_ns - pressure->since_ns >= SECOND_NS) {
         pressure->rate = pressure->rate == 0 ? SR_BODY_RATE_MIN : 2 * pressure->rate;
-        pressure->rate = pressure->rate < PRESSED_RATE_MAX ? pressure->rate : PRESSED_RATE_MAX;
+        pressure->rate = pressure->rate < PRESSURE_RATE_MAX ? pressure->rate : PRESSURE_RATE_MAX;
         pressure->since_ns = now_ns;
     }
 }
 
-void rpc_budget_press(struct rpc_loop *loop, uint64_t now_ns)
+void rpc_budget_update_pressure(struct rpc_loop *loop, uint64_t now_ns)
 {
     const struct sr_rpc_metrics *metrics = &loop->rpc->metrics;
     set_rate(&loop->bodies, held(&metrics->arriving_bytes) > sr_budget(SR_BUDGET_BODIES), now_ns);
@@ -248,29 +248,29 @@ void rpc_budget_press(struct rpc_loop *loop, uint64_t now_ns)
  * them. When others need the memory, each body has to reach the rate by itself. */
 static bool is_body_too_slow(const struct rpc_call *call, uint64_t now_ns)
 {
-    uint64_t elapsed_ns = now_ns - call->began_ns;
-    uint64_t together = call->connection->received_bytes - call->received_before;
+    uint64_t elapsed_ns = now_ns - call->transfer_started_ns;
+    uint64_t connection_bytes = call->connection->received_bytes - call->received_before;
     uint64_t rate = call->connection->loop->bodies.rate;
-    bool has_begun = !call->is_stream || call->body.size > 0;
-    return call->state == RPC_CALL_BODY && has_begun && !call->unadmitted &&
-           (is_slower(together, elapsed_ns, BODY_GRACE_NS, SR_BODY_RATE_MIN) ||
-            (rate > 0 && is_slower(call->body.size, elapsed_ns, PRESSED_GRACE_NS, rate)));
+    bool has_started = !call->is_stream || call->body.size > 0;
+    return call->state == RPC_CALL_BODY && has_started && !call->unadmitted &&
+           (is_slower(connection_bytes, elapsed_ns, BODY_GRACE_NS, SR_BODY_RATE_MIN) ||
+            (rate > 0 && is_slower(call->body.size, elapsed_ns, PRESSURE_GRACE_NS, rate)));
 }
 
 static bool is_response_too_slow(const struct rpc_call *call, uint64_t now_ns)
 {
     uint64_t rate = call->connection->loop->responses.rate;
-    bool goes = call->state == RPC_CALL_RESPONDED || call->streams;
-    return rate > 0 && goes && call->response_bytes > 0 &&
-           is_slower(call->reply_offset, now_ns - call->began_ns, PRESSED_GRACE_NS, rate);
+    bool is_sending = call->state == RPC_CALL_RESPONDED || call->streams;
+    return rate > 0 && is_sending && call->response_bytes > 0 &&
+           is_slower(call->reply_offset, now_ns - call->transfer_started_ns, PRESSURE_GRACE_NS, rate);
 }
 
-static enum sr_api_error error_of_silent_stream(const struct rpc_call *call, uint64_t now_ns)
+static enum sr_api_error idle_stream_error(const struct rpc_call *call, uint64_t now_ns)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
-    bool is_silent = call->is_stream && call->state == RPC_CALL_BODY;
-    return is_silent && handler->on_silent != NULL
-               ? handler->on_silent(handler->arg, &call->call, now_ns)
+    bool is_idle = call->is_stream && call->state == RPC_CALL_BODY;
+    return is_idle && handler->on_idle_stream != NULL
+               ? handler->on_idle_stream(handler->arg, &call->call, now_ns)
                : SR_API_NONE;
 }
 
@@ -281,26 +281,26 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
                        : connection->http1 != NULL   ? connection->http1->head_ns
                                                      : 0;
     if (head_ns != 0 && now_ns - head_ns > SR_HEAD_TIMEOUT_MS * UINT64_C(1000000)) {
-        rpc_loop_complain(connection->loop, "connection closed", address,
+        rpc_loop_log_client(connection->loop, "connection closed", address,
                           "the head of a request did not come in time");
-        rpc_connection_shut(connection, true);
+        rpc_connection_close(connection, true);
         return;
     }
     struct rpc_call *next = NULL;
     for (struct rpc_call *call = connection->first_call; call != NULL; call = next) {
         next = call->next;
-        enum sr_api_error error = error_of_silent_stream(call, now_ns);
+        enum sr_api_error error = idle_stream_error(call, now_ns);
         if (error != SR_API_NONE) {
             rpc_call_reject(call, sr_api_error_code(error), sr_api_error_text(error));
-        } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_late(call, now_ns)) {
-            sr_count(&metrics_of(call)->too_slow, 1);
+        } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_timed_out(call, now_ns)) {
+            sr_count(&metrics_of(call)->slow_aborts, 1);
             rpc_call_reject(call, SR_GRPC_UNAVAILABLE,
                             "strongroom: the request came too slowly: it had no effect");
         } else if (is_response_too_slow(call, now_ns)) {
-            sr_count(&metrics_of(call)->too_slow, 1);
-            rpc_loop_complain(connection->loop, "connection closed", address,
+            sr_count(&metrics_of(call)->slow_aborts, 1);
+            rpc_loop_log_client(connection->loop, "connection closed", address,
                               "others need the memory of its answers, which it hardly takes");
-            rpc_connection_shut(connection, true);
+            rpc_connection_close(connection, true);
             return;
         }
     }

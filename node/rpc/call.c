@@ -25,7 +25,7 @@ static void recycle_buf(struct sr_buf *buf)
     }
 }
 
-static struct rpc_call *take_free(struct rpc_loop *loop)
+static struct rpc_call *alloc_call(struct rpc_loop *loop)
 {
     struct rpc_call *call = loop->free_calls;
     if (call == NULL) {
@@ -45,7 +45,7 @@ static struct rpc_call *take_free(struct rpc_loop *loop)
 
 struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_id)
 {
-    struct rpc_call *call = take_free(connection->loop);
+    struct rpc_call *call = alloc_call(connection->loop);
     call->connection = connection;
     call->stream_id = stream_id;
     call->deadline_slot = RPC_NO_SLOT;
@@ -93,14 +93,14 @@ static void unlink_call(struct rpc_call *call)
     sr_gauge_add(&connection->loop->rpc->metrics.open_calls, -1);
 }
 
-enum rpc_call_state rpc_call_leave(struct rpc_call *call)
+enum rpc_call_state rpc_call_finish(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
     enum rpc_call_state state = call->state;
     rpc_deadlines_remove(&connection->loop->deadlines, call);
     connection->ready_count -= state == RPC_CALL_READY;
     call->state = RPC_CALL_RESPONDED;
-    rpc_budget_leave(call);
+    rpc_budget_release(call);
     if (call->call.is_secret) {
         sr_secret_wipe(call->body.data, call->body.size);
     }
@@ -125,13 +125,13 @@ void rpc_call_free(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
     struct rpc_loop *loop = connection->loop;
-    if (call->state == RPC_CALL_HANDED) {
+    if (call->state == RPC_CALL_DISPATCHED) {
         loop->handler.on_cancel(loop->handler.arg, &call->call);
     }
-    enum rpc_call_state left = rpc_call_leave(call);
-    if (left != RPC_CALL_RESPONDED) {
+    enum rpc_call_state old_state = rpc_call_finish(call);
+    if (old_state != RPC_CALL_RESPONDED) {
         rpc_metrics_record(&loop->rpc->metrics, &call->call, SR_GRPC_CANCELLED,
-                           left == RPC_CALL_HANDED);
+                           old_state == RPC_CALL_DISPATCHED);
     }
     rpc_budget_set_response(call, 0);
     rpc_budget_close_call(call);
@@ -162,11 +162,11 @@ void rpc_call_free(struct rpc_call *call)
 void rpc_call_reject(struct rpc_call *call, enum sr_grpc_code code, const char *text)
 {
     struct rpc_loop *loop = call->connection->loop;
-    bool handed = call->state == RPC_CALL_HANDED;
-    if (handed) {
+    bool dispatched = call->state == RPC_CALL_DISPATCHED;
+    if (dispatched) {
         loop->handler.on_cancel(loop->handler.arg, &call->call);
     }
-    rpc_respond_status(call, "200", code, text, handed);
+    rpc_respond_status(call, "200", code, text, dispatched);
 }
 
 void rpc_call_expire(struct rpc_call *call)
@@ -174,7 +174,7 @@ void rpc_call_expire(struct rpc_call *call)
     rpc_call_reject(call, sr_api_error_code(SR_API_DEADLINE), sr_api_error_text(SR_API_DEADLINE));
 }
 
-void rpc_note_client(struct rpc_connection *connection, const struct sr_stream *stream)
+void rpc_set_client_identity(struct rpc_connection *connection, const struct sr_stream *stream)
 {
     struct sr_bytes serial = sr_stream_peer_serial(stream);
     const char *address = sr_stream_peer_address(stream);

@@ -24,7 +24,7 @@ struct sr_call_operations {
     void (*end)(struct sr_call *call);
     void (*reject)(struct sr_call *call, enum sr_grpc_code code, const char *text);
     bool (*read)(struct sr_call *call);
-    bool (*gather)(struct sr_call *call, size_t size);
+    bool (*reserve)(struct sr_call *call, size_t size);
     void (*resume)(struct sr_call *call);
     bool (*has_space)(struct sr_call *call);
 };
@@ -121,9 +121,9 @@ static inline bool sr_call_read(struct sr_call *call)
 /* What the service has gathered for the answer of @call so far: it counts as an answer that waits.
  * False when all answers together would take more than SR_BUDGET_RESPONSES: then give it up, and
  * try again a little later. To be asked for answers that may be large, 64 KiB and more. */
-static inline bool sr_call_gather(struct sr_call *call, size_t size)
+static inline bool sr_call_reserve(struct sr_call *call, size_t size)
 {
-    return call->operations->gather(call, size);
+    return call->operations->reserve(call, size);
 }
 
 /* The service can take a message again that it has refused (struct sr_rpc_handler, on_message).

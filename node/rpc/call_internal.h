@@ -22,7 +22,7 @@ enum rpc_call_state {
     RPC_CALL_HEADERS,  /* its header block is arriving */
     RPC_CALL_BODY,     /* its message is arriving */
     RPC_CALL_READY,    /* complete; waits for answers to leave, for memory, or for the turn's end */
-    RPC_CALL_HANDED,   /* the service has it */
+    RPC_CALL_DISPATCHED,   /* the service has it */
     RPC_CALL_RESPONDED, /* its answer is complete; nghttp2 may still be sending it */
 };
 
@@ -79,8 +79,8 @@ struct rpc_call {
     uint64_t partial_ns; /* since when the message at the end of body is incomplete; 0: it is not */
 
     /* See budget.c. */
-    uint64_t began_ns;        /* since when its message may come, or its answer may go */
-    uint64_t received_before; /* received_bytes of the connection at began_ns */
+    uint64_t transfer_started_ns;        /* since when its message may come, or its answer may go */
+    uint64_t received_before; /* received_bytes of the connection at transfer_started_ns */
     bool unadmitted;          /* the rest of its window waits for room */
     size_t call_bytes;        /* of the call itself (budget_calls.c) */
     size_t large_bytes;       /* size of a message beyond the first window, until it is answered */
@@ -107,7 +107,7 @@ void rpc_call_free(struct rpc_call *call);
 /* Free the memory of a call that is on no list any more. */
 void rpc_call_destroy(struct rpc_call *call);
 /* Make the call ANSWERED and free what it holds for its request. Returns the state it was in. */
-enum rpc_call_state rpc_call_leave(struct rpc_call *call);
+enum rpc_call_state rpc_call_finish(struct rpc_call *call);
 /* Answer with an error that is not the service's own. If the service has the call, on_cancel comes
  * first. */
 void rpc_call_reject(struct rpc_call *call, enum sr_grpc_code code, const char *text);

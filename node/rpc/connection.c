@@ -23,10 +23,10 @@
 /* Frames are fetched while less than this waits in the stream. */
 #define PRODUCE_BYTES ((size_t)256 * 1024)
 /* What a client may send while its socket takes nothing. */
-#define UNHEARD_BYTES_MAX ((size_t)256 * 1024)
+#define UNREAD_BYTES_MAX ((size_t)256 * 1024)
 /* After this time without a byte from the client, a ping asks whether it is still there. After
  * twice this time it is taken for gone. */
-#define SILENCE_NS (60ULL * 1000000000ULL)
+#define KEEPALIVE_NS (60ULL * 1000000000ULL)
 /* How long to wait for the answer to the ping behind the notice of a drain. */
 #define DRAIN_NOTICE_NS (1000ULL * 1000000ULL)
 
@@ -80,7 +80,7 @@ static void cancel_calls(struct rpc_connection *connection)
     }
 }
 
-void rpc_connection_shut(struct rpc_connection *connection, bool abort)
+void rpc_connection_close(struct rpc_connection *connection, bool abort)
 {
     if (!connection->closing) {
         connection->closing = true;
@@ -93,9 +93,9 @@ void rpc_connection_shut(struct rpc_connection *connection, bool abort)
 
 void rpc_connection_reject(struct rpc_connection *connection, const char *reason)
 {
-    rpc_loop_complain(connection->loop, "connection refused",
+    rpc_loop_log_client(connection->loop, "connection refused",
                       sr_stream_peer_address(connection->stream), reason);
-    rpc_connection_shut(connection, true);
+    rpc_connection_close(connection, true);
 }
 
 /* The client has presented a certificate or logged in. False: there is no slot for it. */
@@ -103,8 +103,8 @@ static bool admit_connection(struct rpc_connection *connection)
 {
     sr_check(!connection->admitted);
     struct sr_rpc *rpc = connection->loop->rpc;
-    const char *rejection = rpc_acceptor_check_limits(rpc, connection->guest.host);
-    sr_guests_leave(&connection->loop->guests, &connection->guest);
+    const char *rejection = rpc_acceptor_check_limits(rpc, connection->handshake.host);
+    sr_handshakes_remove(&connection->loop->handshakes, &connection->handshake);
     if (rejection != NULL) {
         sr_count(&rpc->metrics.rejected, 1);
         rpc_connection_reject(connection, rejection);
@@ -112,28 +112,28 @@ static bool admit_connection(struct rpc_connection *connection)
     }
     connection->admitted = true;
     sr_gauge_add(&rpc->admitted, 1);
-    sr_gauge_add(&rpc->held[connection->guest.host], 1);
+    sr_gauge_add(&rpc->admitted_by_host[connection->handshake.host], 1);
     return true;
 }
 
 static void release_slot(struct rpc_connection *connection)
 {
     struct sr_rpc *rpc = connection->loop->rpc;
-    sr_guests_leave(&connection->loop->guests, &connection->guest);
+    sr_handshakes_remove(&connection->loop->handshakes, &connection->handshake);
     if (connection->admitted) {
         sr_gauge_add(&rpc->admitted, -1);
-        sr_gauge_add(&rpc->held[connection->guest.host], -1);
+        sr_gauge_add(&rpc->admitted_by_host[connection->handshake.host], -1);
     }
 }
 
-static void be_a_guest(struct rpc_connection *connection, uv_os_sock_t fd, uint16_t host)
+static void add_pending_handshake(struct rpc_connection *connection, uv_os_sock_t fd, uint16_t host)
 {
-    struct sr_guests *guests = &connection->loop->guests;
-    connection->guest.fd = fd;
-    connection->guest.host = host;
-    struct sr_guest *leaving = sr_guests_enter(guests, &connection->guest);
-    if (leaving != NULL) {
-        rpc_connection_reject(sr_container(leaving, struct rpc_connection, guest),
+    struct sr_handshakes *handshakes = &connection->loop->handshakes;
+    connection->handshake.fd = fd;
+    connection->handshake.host = host;
+    struct sr_handshake *evicted = sr_handshakes_add(handshakes, &connection->handshake);
+    if (evicted != NULL) {
+        rpc_connection_reject(sr_container(evicted, struct rpc_connection, handshake),
                               "too many without a certificate at once");
     }
 }
@@ -147,8 +147,8 @@ static void on_open(void *arg, struct sr_stream *stream)
     if (!connection->is_anonymous && !admit_connection(connection)) {
         return;
     }
-    rpc_note_client(connection, stream);
-    if (sr_stream_speaks(stream, "h2")) {
+    rpc_set_client_identity(connection, stream);
+    if (sr_stream_has_alpn(stream, "h2")) {
         rpc_protocol_begin(connection, true);
     }
 }
@@ -170,13 +170,13 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
     connection->active_ns = sr_clock_monotonic_ns();
     connection->pinged = false;
     sr_count(&connection->loop->rpc->metrics.received_bytes, size);
-    connection->unheard_bytes += sr_stream_pending(stream) >= PRODUCE_BYTES ? size : 0;
+    connection->unread_bytes += sr_stream_pending(stream) >= PRODUCE_BYTES ? size : 0;
     ssize_t failure = rpc_protocol_receive(connection, data, size);
     if (failure < 0) {
-        rpc_loop_complain(connection->loop, "connection closed", sr_stream_peer_address(stream),
+        rpc_loop_log_client(connection->loop, "connection closed", sr_stream_peer_address(stream),
                           nghttp2_strerror((int)failure));
         rpc_connection_flush(connection); /* its GOAWAY */
-        rpc_connection_shut(connection, false);
+        rpc_connection_close(connection, false);
         return;
     }
     rpc_connection_mark_dirty(connection);
@@ -194,14 +194,14 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
 {
     struct rpc_connection *connection = arg;
     struct rpc_loop *loop = connection->loop;
-    if (!connection->greeted && !loop->stopping) {
+    if (!connection->has_preface && !loop->stopping) {
         sr_count(&loop->rpc->metrics.failed_handshakes, 1);
     }
     /* Clients hang up all the time. That needs a line only when they have open calls, or never got
      * as far as HTTP/2. */
-    bool is_worth_a_line = !connection->greeted || connection->call_count > 0;
-    if (reason->status != SR_OK && !connection->closing && is_worth_a_line) {
-        rpc_loop_complain(loop, "connection lost", sr_stream_peer_address(stream), reason->text);
+    bool should_log = !connection->has_preface || connection->call_count > 0;
+    if (reason->status != SR_OK && !connection->closing && should_log) {
+        rpc_loop_log_client(loop, "connection lost", sr_stream_peer_address(stream), reason->text);
     }
     connection->closing = true;
     cancel_calls(connection);
@@ -211,7 +211,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     unlink_connection(connection);
     release_slot(connection);
     sr_free(connection);
-    rpc_loop_connection_gone(loop);
+    rpc_loop_connection_closed(loop);
 }
 
 void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
@@ -225,13 +225,13 @@ void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
     connection->stream = sr_stream_accept(&loop->uv, fd, loop->rpc->tls, SR_HANDSHAKE_TIMEOUT_MS,
                                           &events, connection, &err);
     if (connection->stream == NULL) {
-        rpc_loop_complain(loop, "connection refused", "", err.text);
+        rpc_loop_log_client(loop, "connection refused", "", err.text);
         sr_free(connection);
-        rpc_loop_connection_gone(loop);
+        rpc_loop_connection_closed(loop);
         return;
     }
     link_connection(connection);
-    be_a_guest(connection, fd, host);
+    add_pending_handshake(connection, fd, host);
 }
 
 /* ---- Sending ---- */
@@ -242,7 +242,7 @@ static ssize_t fetch_frames(struct rpc_connection *connection, bool *ret_more)
 {
     size_t before = sr_stream_pending(connection->stream);
     size_t space = before < PRODUCE_BYTES ? PRODUCE_BYTES - before : 0;
-    struct sr_buf *out = sr_stream_gather(connection->stream);
+    struct sr_buf *out = sr_stream_write_buffer(connection->stream);
     size_t sent = 0;
     ssize_t size = 0;
     while (out != NULL && sent < space) {
@@ -270,10 +270,10 @@ static bool send_frames(struct rpc_connection *connection)
                           ? fetch_frames(connection, &more)
                           : rpc_http1_exchange(connection->http1, PRODUCE_BYTES, &more);
     if (failure < 0) {
-        rpc_loop_complain(connection->loop, "connection closed",
+        rpc_loop_log_client(connection->loop, "connection closed",
                           sr_stream_peer_address(connection->stream),
                           nghttp2_strerror((int)failure));
-        rpc_connection_shut(connection, true);
+        rpc_connection_close(connection, true);
         return false;
     }
     if (more && sr_stream_pending(connection->stream) < PRODUCE_BYTES) {
@@ -285,12 +285,12 @@ static bool send_frames(struct rpc_connection *connection)
 }
 
 /* Stop reading from a client that sends much and reads nothing; go on when it reads again. */
-static void balance_reading(struct rpc_connection *connection)
+static void apply_backpressure(struct rpc_connection *connection)
 {
     if (sr_stream_pending(connection->stream) < PRODUCE_BYTES) {
-        connection->unheard_bytes = 0;
+        connection->unread_bytes = 0;
     }
-    bool pause = connection->http1 == NULL ? connection->unheard_bytes > UNHEARD_BYTES_MAX
+    bool pause = connection->http1 == NULL ? connection->unread_bytes > UNREAD_BYTES_MAX
                                            : rpc_http1_is_full(connection->http1);
     if (pause && !connection->paused) {
         sr_stream_pause(connection->stream);
@@ -320,9 +320,9 @@ void rpc_connection_flush(struct rpc_connection *connection)
             rpc_connection_mark_dirty(connection); /* more in the next turn */
         }
     }
-    balance_reading(connection);
-    if (rpc_protocol_is_over(connection)) {
-        rpc_connection_shut(connection, false);
+    apply_backpressure(connection);
+    if (rpc_protocol_is_done(connection)) {
+        rpc_connection_close(connection, false);
     }
 }
 
@@ -333,12 +333,12 @@ void rpc_connection_drain(struct rpc_connection *connection)
     if (connection->closing || connection->session == NULL) {
         return;
     }
-    if (connection->drain == RPC_DRAIN_NO) {
-        connection->drain = RPC_DRAIN_NOTICED;
+    if (connection->drain == RPC_DRAIN_NONE) {
+        connection->drain = RPC_DRAIN_NOTIFIED;
         connection->drain_ns = sr_clock_monotonic_ns();
         nghttp2_submit_shutdown_notice(connection->session);
         nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, rpc_drain_ping);
-    } else if (connection->drain == RPC_DRAIN_NOTICED) {
+    } else if (connection->drain == RPC_DRAIN_NOTIFIED) {
         connection->drain = RPC_DRAIN_FINAL;
         nghttp2_submit_goaway(connection->session, NGHTTP2_FLAG_NONE,
                               nghttp2_session_get_last_proc_stream_id(connection->session),
@@ -347,9 +347,9 @@ void rpc_connection_drain(struct rpc_connection *connection)
     rpc_connection_mark_dirty(connection);
 }
 
-static void check_presence(struct rpc_connection *connection, uint64_t now_ns)
+static void check_keepalive(struct rpc_connection *connection, uint64_t now_ns)
 {
-    if (now_ns - connection->active_ns <= SILENCE_NS || connection->http1 != NULL) {
+    if (now_ns - connection->active_ns <= KEEPALIVE_NS || connection->http1 != NULL) {
         return; /* HTTP/1.1 has no pings. The stream has those of TCP. */
     }
     uint64_t sent = sr_stream_sent(connection->stream);
@@ -358,10 +358,10 @@ static void check_presence(struct rpc_connection *connection, uint64_t now_ns)
         connection->active_ns = now_ns;
         return;
     }
-    if (now_ns - connection->active_ns > 2 * SILENCE_NS) {
-        rpc_loop_complain(connection->loop, "connection closed",
+    if (now_ns - connection->active_ns > 2 * KEEPALIVE_NS) {
+        rpc_loop_log_client(connection->loop, "connection closed",
                           sr_stream_peer_address(connection->stream), "the client went silent");
-        rpc_connection_shut(connection, true);
+        rpc_connection_close(connection, true);
         return;
     }
     if (!connection->pinged) {
@@ -376,22 +376,22 @@ void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
     if (connection->closing) {
         return;
     }
-    if (!connection->greeted) {
+    if (!connection->has_preface) {
         if (now_ns - connection->accepted_ns > SR_HANDSHAKE_TIMEOUT_MS * 1000000ULL) {
-            rpc_loop_complain(connection->loop, "connection closed",
+            rpc_loop_log_client(connection->loop, "connection closed",
                               sr_stream_peer_address(connection->stream),
                               "no HTTP/2 preface in time");
-            rpc_connection_shut(connection, true);
+            rpc_connection_close(connection, true);
         }
         return;
     }
-    if (connection->drain == RPC_DRAIN_NOTICED && now_ns - connection->drain_ns > DRAIN_NOTICE_NS) {
+    if (connection->drain == RPC_DRAIN_NOTIFIED && now_ns - connection->drain_ns > DRAIN_NOTICE_NS) {
         rpc_connection_drain(connection);
     }
     if (connection->ready_count + connection->unadmitted_count > 0) {
         rpc_connection_mark_dirty(connection); /* other connections may have made room */
     }
-    check_presence(connection, now_ns);
+    check_keepalive(connection, now_ns);
     if (!connection->closing) {
         rpc_budget_check(connection, now_ns);
     }

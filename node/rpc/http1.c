@@ -90,10 +90,10 @@ void http1_reject(struct rpc_http1 *http1, const char *status)
     int size = snprintf(text, sizeof(text),
                         "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status);
     bool is_between = http1->is_complete && http1->response_complete;
-    if (!http1->has_begun || is_between) {
+    if (!http1->has_started || is_between) {
         write_text(http1, text, (size_t)size);
     }
-    http1->is_over = true;
+    http1->is_done = true;
 }
 
 static const char *reason_of(int status)
@@ -141,29 +141,29 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 static void send_head(struct rpc_http1 *http1)
 {
     static const char chunked[] = "transfer-encoding: chunked\r\n";
-    static const char closes[] = "connection: close\r\n";
-    static const char stays[] = "connection: keep-alive\r\n"; /* HTTP/1.0 wants to be told */
+    static const char close_header[] = "connection: close\r\n";
+    static const char keep_alive_header[] = "connection: keep-alive\r\n"; /* HTTP/1.0 wants to be told */
     if (!http1->has_length && http1->has_chunks) {
         sr_buf_append(&http1->head, chunked, strlen(chunked));
     }
     if (!http1->has_length && !http1->has_chunks) {
-        http1->keeps_alive = false;
+        http1->keep_alive = false;
     }
     if (nghttp2_session_check_request_allowed(http1->client) == 0) {
-        http1->keeps_alive = false; /* the node is going to stop */
+        http1->keep_alive = false; /* the node is going to stop */
     }
-    const char *line = !http1->keeps_alive ? closes : http1->has_chunks ? "" : stays;
+    const char *line = !http1->keep_alive ? close_header : http1->has_chunks ? "" : keep_alive_header;
     sr_buf_append(&http1->head, line, strlen(line));
     sr_buf_append(&http1->head, "\r\n", 2);
     write_text(http1, http1->head.data, http1->head.size);
-    http1->has_begun = true;
+    http1->has_started = true;
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     struct rpc_http1 *http1 = user_data;
     (void)session;
-    if (frame->hd.type == NGHTTP2_HEADERS && !http1->has_begun) {
+    if (frame->hd.type == NGHTTP2_HEADERS && !http1->has_started) {
         send_head(http1);
     }
     return 0;
@@ -185,11 +185,11 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     struct rpc_http1 *http1 = user_data;
     (void)session;
     (void)stream_id;
-    if (!http1->has_begun) {
+    if (!http1->has_started) {
         http1_reject(http1, "400 Bad Request");
     }
     http1->response_complete = true;
-    http1->is_over = http1->is_over || !http1->keeps_alive || error_code != NGHTTP2_NO_ERROR;
+    http1->is_done = http1->is_done || !http1->keep_alive || error_code != NGHTTP2_NO_ERROR;
     sr_buf_clear(&http1->body);
     sr_buf_trim(&http1->body);
     return 0;
@@ -213,17 +213,17 @@ int rpc_http1_exchange(struct rpc_http1 *http1, size_t size, bool *ret_more)
 {
     nghttp2_session *server = http1->connection->session;
     struct sr_stream *stream = http1->connection->stream;
-    ssize_t there = 0;
-    ssize_t back = 0;
+    ssize_t to_server = 0;
+    ssize_t to_client = 0;
     do {
         http1_parse(http1);
-        there = move_frames(http1->client, server);
-        back =
-            there >= 0 && sr_stream_pending(stream) < size ? move_frames(server, http1->client) : 0;
-    } while (there >= 0 && back >= 0 && there + back > 0);
+        to_server = move_frames(http1->client, server);
+        to_client =
+            to_server >= 0 && sr_stream_pending(stream) < size ? move_frames(server, http1->client) : 0;
+    } while (to_server >= 0 && to_client >= 0 && to_server + to_client > 0);
     *ret_more = sr_stream_pending(stream) >= size;
     sr_stream_flush(stream);
-    return (int)(there < 0 ? there : back < 0 ? back : 0);
+    return (int)(to_server < 0 ? to_server : to_client < 0 ? to_client : 0);
 }
 
 /* ---- Life ---- */

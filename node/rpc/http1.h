@@ -29,7 +29,7 @@ struct rpc_http1 {
     struct rpc_connection *connection;
     nghttp2_session *client;
     http_parser parser;
-    bool is_over; /* the connection ends when everything is sent */
+    bool is_done; /* the connection ends when everything is sent */
 
     /* The request. */
     struct sr_buf input;  /* not parsed yet: it waits until the request before is answered */
@@ -44,11 +44,11 @@ struct rpc_http1 {
     bool is_complete;   /* all of the request has come */
 
     /* Its answer. */
-    bool keeps_alive;
+    bool keep_alive;
     bool has_chunks;    /* HTTP/1.1, which knows them */
     struct sr_buf head; /* as text, until it is complete */
     bool has_length;
-    bool has_begun; /* the head is on its way */
+    bool has_started; /* the head is on its way */
     bool response_complete;
 };
 
@@ -62,7 +62,7 @@ int rpc_http1_exchange(struct rpc_http1 *http1, size_t size, bool *ret_more);
 /* ---- http1_request.c ---- */
 
 /* More has come from the client. */
-void rpc_http1_take(struct rpc_http1 *http1, const uint8_t *data, size_t size);
+void rpc_http1_receive(struct rpc_http1 *http1, const uint8_t *data, size_t size);
 /* Parse as much of the input as can be used now. */
 void http1_parse(struct rpc_http1 *http1);
 /* Whether more has come than can be used now: then the connection stops reading. */

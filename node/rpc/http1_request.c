@@ -29,7 +29,7 @@ static int on_begin(http_parser *parser)
     struct rpc_http1 *http1 = http1_of(parser);
     http1->head_ns = sr_clock_monotonic_ns();
     http1->stream_id = 0;
-    http1->is_complete = http1->response_complete = http1->has_begun = http1->has_length = false;
+    http1->is_complete = http1->response_complete = http1->has_started = http1->has_length = false;
     http1->header_count = 0;
     http1->is_value = true; /* the first name begins a header */
     sr_buf_clear(&http1->target);
@@ -40,7 +40,7 @@ static int on_begin(http_parser *parser)
 }
 
 /* Returns what the callbacks return: not 0 ends the parser. */
-static int take_text(struct rpc_http1 *http1, struct sr_buf *out, const char *text, size_t size)
+static int append_text(struct rpc_http1 *http1, struct sr_buf *out, const char *text, size_t size)
 {
     if (http1->target.size + http1->text.size + size > (size_t)SR_HEADER_BYTES_MAX) {
         http1_reject(http1, "431 Request Header Fields Too Large");
@@ -53,7 +53,7 @@ static int take_text(struct rpc_http1 *http1, struct sr_buf *out, const char *te
 static int on_target(http_parser *parser, const char *text, size_t size)
 {
     struct rpc_http1 *http1 = http1_of(parser);
-    return take_text(http1, &http1->target, text, size);
+    return append_text(http1, &http1->target, text, size);
 }
 
 static int on_name(http_parser *parser, const char *text, size_t size)
@@ -67,7 +67,7 @@ static int on_name(http_parser *parser, const char *text, size_t size)
         http1->headers[http1->header_count++] = (struct http1_header){.name = http1->text.size};
         http1->is_value = false;
     }
-    if (take_text(http1, &http1->text, text, size) != 0) {
+    if (append_text(http1, &http1->text, text, size) != 0) {
         return 1;
     }
     for (uint8_t *at = http1->text.data + http1->text.size - size;
@@ -87,7 +87,7 @@ static int on_value(http_parser *parser, const char *text, size_t size)
         http1->is_value = true;
     }
     header->value_size += size;
-    return take_text(http1, &http1->text, text, size);
+    return append_text(http1, &http1->text, text, size);
 }
 
 /* Returns 0: a body may follow. */
@@ -96,12 +96,12 @@ static int on_head(http_parser *parser)
     struct rpc_http1 *http1 = http1_of(parser);
     parser->upgrade = 0; /* an offer that we do not take up */
     http1->head_ns = 0;
-    http1->keeps_alive = http_should_keep_alive(parser) != 0;
+    http1->keep_alive = http_should_keep_alive(parser) != 0;
     http1->has_chunks = parser->http_major == 1 && parser->http_minor == 1;
     if (http1->stream_id == 0) { /* otherwise these are trailers */
         http1_submit(http1);
     }
-    return http1->is_over ? -1 : 0;
+    return http1->is_done ? -1 : 0;
 }
 
 /* ---- The body ---- */
@@ -133,7 +133,7 @@ static int on_complete(http_parser *parser)
 static bool can_parse(const struct rpc_http1 *http1)
 {
     bool is_between = http1->is_complete && !http1->response_complete;
-    return !http1->is_over && !is_between && http1->body.size < BODY_WAITING_MAX;
+    return !http1->is_done && !is_between && http1->body.size < BODY_WAITING_MAX;
 }
 
 void http1_parse(struct rpc_http1 *http1)
@@ -152,11 +152,11 @@ void http1_parse(struct rpc_http1 *http1)
                                   left < PARSED_AT_ONCE ? left : PARSED_AT_ONCE);
         if (HTTP_PARSER_ERRNO(&http1->parser) == HPE_PAUSED) {
             http_parser_pause(&http1->parser, 0);
-        } else if (HTTP_PARSER_ERRNO(&http1->parser) != HPE_OK && !http1->is_over) {
+        } else if (HTTP_PARSER_ERRNO(&http1->parser) != HPE_OK && !http1->is_done) {
             http1_reject(http1, "400 Bad Request");
         }
     }
-    sr_buf_consume(&http1->input, http1->is_over ? http1->input.size : at);
+    sr_buf_consume(&http1->input, http1->is_done ? http1->input.size : at);
     sr_buf_trim(&http1->input);
 }
 
@@ -165,17 +165,17 @@ void http1_parse(struct rpc_http1 *http1)
 static void acknowledge_now(const struct rpc_http1 *http1)
 {
     int on = 1;
-    setsockopt(http1->connection->guest.fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
+    setsockopt(http1->connection->handshake.fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
 }
 
-void rpc_http1_take(struct rpc_http1 *http1, const uint8_t *data, size_t size)
+void rpc_http1_receive(struct rpc_http1 *http1, const uint8_t *data, size_t size)
 {
-    if (http1->is_over) {
+    if (http1->is_done) {
         return;
     }
     sr_buf_append(&http1->input, data, size);
     http1_parse(http1);
-    if (!http1->is_complete && !http1->is_over) {
+    if (!http1->is_complete && !http1->is_done) {
         acknowledge_now(http1);
     }
 }

@@ -24,16 +24,16 @@ bool grpc_is_compression(struct sr_bytes encoding)
 static int inflate_all(z_stream *stream, struct sr_buf *out, size_t size_max)
 {
     size_t begin = out->size;
-    int verdict = Z_OK;
-    while (verdict == Z_OK && out->size - begin <= size_max) {
+    int result = Z_OK;
+    while (result == Z_OK && out->size - begin <= size_max) {
         size_t left = size_max + 1 - (out->size - begin);
         size_t step = left < STEP_BYTES ? left : STEP_BYTES;
         stream->next_out = sr_buf_extend(out, step);
         stream->avail_out = (uInt)step;
-        verdict = inflate(stream, Z_NO_FLUSH);
+        result = inflate(stream, Z_NO_FLUSH);
         out->size -= stream->avail_out;
     }
-    return verdict;
+    return result;
 }
 
 int grpc_inflate(struct sr_bytes packed, struct sr_buf *out, size_t size_max, struct sr_err *err)
@@ -44,11 +44,11 @@ int grpc_inflate(struct sr_bytes packed, struct sr_buf *out, size_t size_max, st
         return sr_err_set(err, SR_LIMIT, "no memory to decompress with");
     }
     size_t begin = out->size;
-    int verdict = inflate_all(&stream, out, size_max);
-    bool is_whole = verdict == Z_STREAM_END && stream.avail_in == 0;
+    int result = inflate_all(&stream, out, size_max);
+    bool is_complete = result == Z_STREAM_END && stream.avail_in == 0;
     inflateEnd(&stream);
     if (out->size - begin > size_max) {
         return sr_err_set(err, SR_LIMIT, "larger than max (%zu)", size_max);
     }
-    return is_whole ? SR_OK : sr_err_set(err, SR_INVALID, "not what its encoding says");
+    return is_complete ? SR_OK : sr_err_set(err, SR_INVALID, "not what its encoding says");
 }

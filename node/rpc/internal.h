@@ -54,13 +54,13 @@ bool rpc_request_check_prefix(struct rpc_call *call, uint32_t size_max);
 /* ---- stream_request.c: requests of several messages ---- */
 
 /* More of the messages has come. */
-void rpc_stream_take(struct rpc_call *call, const uint8_t *data, size_t size);
+void rpc_stream_receive(struct rpc_call *call, const uint8_t *data, size_t size);
 /* The client has ended its half. */
 void rpc_stream_half_close(struct rpc_call *call);
 /* As sr_call_resume. */
 void rpc_stream_resume(struct sr_call *public_call);
 /* Whether the client takes too long for the message that it has begun. */
-bool rpc_stream_is_late(const struct rpc_call *call, uint64_t now_ns);
+bool rpc_stream_is_timed_out(const struct rpc_call *call, uint64_t now_ns);
 
 /* ---- budget.c: the memory of requests and answers, counted by gauges over all connections ---- */
 
@@ -79,26 +79,26 @@ void rpc_budget_arrived(struct rpc_call *call, size_t size);
 /* Whether @size more bytes of the request are too many, so that the call must be rejected. */
 bool rpc_budget_overflows(const struct rpc_call *call, size_t size);
 /* Whether the service may have the complete message now. */
-bool rpc_budget_may_hand(const struct rpc_call *call);
+bool rpc_budget_can_dispatch(const struct rpc_call *call);
 /* The message was compressed, and has @size bytes now. */
 void rpc_budget_inflated(struct rpc_call *call, size_t size);
 /* The service gets the message. */
-void rpc_budget_hand(struct rpc_call *call);
+void rpc_budget_dispatch(struct rpc_call *call);
 /* The messages of a stream that have come and are not served yet take @size bytes now. */
-void rpc_budget_gathered(struct rpc_call *call, size_t size);
+void rpc_budget_set_buffered(struct rpc_call *call, size_t size);
 /* Nobody needs the message any more. */
-void rpc_budget_leave(struct rpc_call *call);
+void rpc_budget_release(struct rpc_call *call);
 /* The answer holds @size bytes now. */
 void rpc_budget_set_response(struct rpc_call *call, size_t size);
 bool rpc_budget_responses_full(const struct rpc_loop *loop);
 /* Call these two about 10 times a second. The first sets how fast clients have to be, the second
  * ends the calls of @connection that are too slow. */
-void rpc_budget_press(struct rpc_loop *loop, uint64_t now_ns);
+void rpc_budget_update_pressure(struct rpc_loop *loop, uint64_t now_ns);
 void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns);
 
-/* As sr_call_read and sr_call_gather. */
+/* As sr_call_read and sr_call_reserve. */
 bool rpc_call_read(struct sr_call *public_call);
-bool rpc_call_gather(struct sr_call *public_call, size_t size);
+bool rpc_call_reserve(struct sr_call *public_call, size_t size);
 
 /* ---- budget_calls.c: the memory of open calls ---- */
 
@@ -148,8 +148,8 @@ void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *f
 /* ---- A connection ---- */
 
 enum rpc_drain {
-    RPC_DRAIN_NO,
-    RPC_DRAIN_NOTICED, /* the client was warned; it has not answered the ping behind the notice */
+    RPC_DRAIN_NONE,
+    RPC_DRAIN_NOTIFIED, /* the client was warned; it has not answered the ping behind the notice */
     RPC_DRAIN_FINAL    /* GOAWAY named the last call; the connection ends when the calls are done */
 };
 
@@ -164,11 +164,11 @@ struct rpc_connection {
     struct rpc_http1 *http1;  /* between a client of HTTP/1.1 and the session; NULL: HTTP/2 */
     uint8_t first_bytes[4];   /* until there is a session */
     size_t first_size;
-    struct sr_guest guest; /* until it is admitted; guest.host stays valid */
+    struct sr_handshake handshake; /* until it is admitted; guest.host stays valid */
     bool admitted;         /* has a certificate or a login; counts against connections_max */
     bool is_anonymous;     /* these two as in struct sr_call */
     bool has_logged_in;
-    bool greeted; /* the client's preface and SETTINGS have come */
+    bool has_preface; /* the client's preface and SETTINGS have come */
     bool closing; /* sr_stream_close was called: nothing is read or sent any more */
     bool paused;  /* not reading: see connection.c */
     bool pinged;  /* we asked whether the client is still there */
@@ -178,7 +178,7 @@ struct rpc_connection {
     uint64_t active_ns;   /* when bytes last moved */
     uint64_t sent_seen;   /* what sr_stream_sent said last */
 
-    size_t unheard_bytes; /* received while the client read nothing */
+    size_t unread_bytes; /* received while the client read nothing */
 
     struct rpc_call *first_call;
     struct rpc_call *last_call;
@@ -208,7 +208,7 @@ void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host);
 void rpc_connection_flush(struct rpc_connection *connection);
 void rpc_connection_mark_dirty(struct rpc_connection *connection);
 /* Cancel its calls, send what is queued (unless @abort), close. */
-void rpc_connection_shut(struct rpc_connection *connection, bool abort);
+void rpc_connection_close(struct rpc_connection *connection, bool abort);
 /* Close it at once, and log @reason. */
 void rpc_connection_reject(struct rpc_connection *connection, const char *reason);
 /* Go to the next state of enum rpc_drain. */
@@ -226,7 +226,7 @@ size_t rpc_protocol_detect(struct rpc_connection *connection, const uint8_t *dat
 /* Give @data to the session. Returns 0 or nghttp2's error. */
 ssize_t rpc_protocol_receive(struct rpc_connection *connection, const uint8_t *data, size_t size);
 /* Whether neither side has anything more to say. */
-bool rpc_protocol_is_over(const struct rpc_connection *connection);
+bool rpc_protocol_is_done(const struct rpc_connection *connection);
 
 /* session.c: set up nghttp2 for gRPC. SR_LIMIT when memory is short. */
 int rpc_session_new(struct rpc_connection *connection, nghttp2_session **ret, struct sr_err *err);
@@ -276,7 +276,7 @@ struct rpc_loop {
 
     struct rpc_connection *connections;
     size_t connection_count;
-    struct sr_guests guests; /* connections without a certificate or a login yet */
+    struct sr_handshakes handshakes; /* connections without a certificate or a login yet */
     struct rpc_connection *dirty;
     size_t open_calls;
     struct rpc_call *free_calls;
@@ -289,8 +289,8 @@ struct rpc_loop {
     bool drain_reported;
     bool stopping;
     uint64_t stopping_ns;
-    uint64_t complained_ns; /* last log line about a client's misbehaviour */
-    unsigned complaints_held;
+    uint64_t logged_ns; /* last log line about a client's misbehaviour */
+    unsigned suppressed_logs;
 };
 
 int rpc_loop_init(struct rpc_loop *loop, struct sr_rpc *rpc, struct sr_err *err);
@@ -302,9 +302,9 @@ void rpc_loop_flush(struct rpc_loop *loop);
 /* Make sure that the deadline timer fires for the earliest deadline. */
 void rpc_loop_arm(struct rpc_loop *loop);
 /* A connection is gone, or was never opened after it had been accepted. */
-void rpc_loop_connection_gone(struct rpc_loop *loop);
+void rpc_loop_connection_closed(struct rpc_loop *loop);
 /* Log about a client, at most once a second. */
-void rpc_loop_complain(struct rpc_loop *loop, const char *message, const char *address,
+void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char *address,
                        const char *reason);
 
 /* ---- The listening socket, on loop 0 ---- */
@@ -317,7 +317,7 @@ struct rpc_acceptor {
     uv_poll_t poll;
     unsigned next_loop;
     unsigned port;
-    uint64_t complained_ns;
+    uint64_t logged_ns;
 };
 
 /* NULL when there is a place for one more connection of @host, or why there is none. Any thread. */
@@ -346,7 +346,7 @@ struct sr_rpc {
     atomic_size_t connections_max;
     uint32_t message_bytes_max;          /* of a unary call */
     struct sr_gauge admitted;            /* connections with a certificate */
-    struct sr_gauge held[SR_HOST_SLOTS]; /* the same for each host */
+    struct sr_gauge admitted_by_host[SR_HOST_SLOTS]; /* the same for each host */
     struct rpc_acceptor acceptor;
     bool running;
     bool drained; /* sr_rpc_drain was called */
@@ -358,6 +358,6 @@ struct sr_rpc {
 };
 
 /* call.c: keep what the calls of @connection tell of its client. */
-void rpc_note_client(struct rpc_connection *connection, const struct sr_stream *stream);
+void rpc_set_client_identity(struct rpc_connection *connection, const struct sr_stream *stream);
 
 #endif

@@ -23,7 +23,7 @@
 /* At the end, connections get this long to take what is queued for them. */
 #define STOP_GRACE_NS         (1000ULL * 1000000ULL)
 #define DROPPED_CA_GRACE_NS   (3000ULL * 1000000ULL)
-#define COMPLAINT_INTERVAL_NS (1000ULL * 1000000ULL)
+#define LOG_INTERVAL_NS (1000ULL * 1000000ULL)
 
 static void wake_loop(void *arg)
 {
@@ -48,7 +48,7 @@ static void accept_connection(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t h
 {
     if (loop->draining || loop->stopping) {
         close(fd);
-        rpc_loop_connection_gone(loop);
+        rpc_loop_connection_closed(loop);
         return;
     }
     rpc_connection_open(loop, fd, host);
@@ -75,7 +75,7 @@ static void stop_loop(struct rpc_loop *loop)
     loop->stopping = true;
     loop->stopping_ns = sr_clock_monotonic_ns();
     for (struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
-        rpc_connection_shut(at, at->session == NULL);
+        rpc_connection_close(at, at->session == NULL);
     }
     if (loop->connection_count == 0) {
         uv_stop(&loop->uv);
@@ -109,7 +109,7 @@ void rpc_loop_post(struct rpc_loop *loop, struct rpc_control *message)
     sr_mailbox_post_always(&loop->control, &message->msg);
 }
 
-void rpc_loop_connection_gone(struct rpc_loop *loop)
+void rpc_loop_connection_closed(struct rpc_loop *loop)
 {
     sr_gauge_add(&loop->rpc->metrics.connections, -1);
     if (loop->stopping && loop->connection_count == 0) {
@@ -153,17 +153,17 @@ static bool is_drained(const struct rpc_loop *loop)
         return false;
     }
     for (const struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
-        if (at->greeted && !at->closing && at->drain != RPC_DRAIN_FINAL) {
+        if (at->has_preface && !at->closing && at->drain != RPC_DRAIN_FINAL) {
             return false;
         }
     }
     return true;
 }
 
-static void end_turn(struct rpc_loop *loop)
+static void end_iteration(struct rpc_loop *loop)
 {
     rpc_loop_flush(loop);
-    sr_mailbox_end_turn();
+    sr_mailbox_flush_wakeups();
     if (!loop->drain_reported && is_drained(loop)) {
         report_drained(loop);
     }
@@ -171,12 +171,12 @@ static void end_turn(struct rpc_loop *loop)
 
 static void on_check(uv_check_t *check)
 {
-    end_turn(check->data);
+    end_iteration(check->data);
 }
 
 static void on_prepare(uv_prepare_t *prepare)
 {
-    end_turn(prepare->data);
+    end_iteration(prepare->data);
 }
 
 /* ---- Time ---- */
@@ -209,14 +209,14 @@ void rpc_loop_arm(struct rpc_loop *loop)
 
 /* A client whose CA was dropped may have a new certificate already. So it is asked to connect anew,
  * and its calls get a moment to end. One that is revoked gets none: its stream ends by itself. */
-static void review_certificate(struct rpc_connection *connection, uint64_t now_ns)
+static void check_certificate(struct rpc_connection *connection, uint64_t now_ns)
 {
-    if (connection->closing || sr_stream_standing(connection->stream) != SR_TLS_CA_DROPPED) {
+    if (connection->closing || sr_stream_tls_status(connection->stream) != SR_TLS_CA_DROPPED) {
         return;
     }
-    if (connection->greeted && connection->drain == RPC_DRAIN_NO) {
+    if (connection->has_preface && connection->drain == RPC_DRAIN_NONE) {
         rpc_connection_drain(connection);
-    } else if (!connection->greeted || now_ns > connection->drain_ns + DROPPED_CA_GRACE_NS) {
+    } else if (!connection->has_preface || now_ns > connection->drain_ns + DROPPED_CA_GRACE_NS) {
         rpc_connection_reject(connection, connection->is_anonymous
                                               ? "client certificates are now required"
                                               : "its CA is no longer trusted");
@@ -227,13 +227,13 @@ static void on_tick(uv_timer_t *timer)
 {
     struct rpc_loop *loop = timer->data;
     uint64_t now_ns = sr_clock_monotonic_ns();
-    sr_pulse_beat();
-    rpc_budget_press(loop, now_ns);
+    sr_loop_heartbeat();
+    rpc_budget_update_pressure(loop, now_ns);
     for (struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
         rpc_connection_tick(at, now_ns);
-        review_certificate(at, now_ns);
+        check_certificate(at, now_ns);
         if (loop->stopping && now_ns - loop->stopping_ns > STOP_GRACE_NS) {
-            rpc_connection_shut(at, true);
+            rpc_connection_close(at, true);
         }
     }
     if (loop == &loop->rpc->loops[0]) {
@@ -242,18 +242,18 @@ static void on_tick(uv_timer_t *timer)
     loop->handler.on_tick(loop->handler.arg, now_ns);
 }
 
-void rpc_loop_complain(struct rpc_loop *loop, const char *message, const char *address,
+void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char *address,
                        const char *reason)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    if (loop->complained_ns != 0 && now_ns - loop->complained_ns < COMPLAINT_INTERVAL_NS) {
-        loop->complaints_held++;
+    if (loop->logged_ns != 0 && now_ns - loop->logged_ns < LOG_INTERVAL_NS) {
+        loop->suppressed_logs++;
         return;
     }
     sr_log(SR_LOG_INFO, "rpc", message, "client=%s reason=\"%s\" not_logged=%u", address, reason,
-           loop->complaints_held);
-    loop->complained_ns = now_ns;
-    loop->complaints_held = 0;
+           loop->suppressed_logs);
+    loop->logged_ns = now_ns;
+    loop->suppressed_logs = 0;
 }
 
 /* ---- Life ---- */
@@ -292,11 +292,11 @@ void rpc_loop_run(struct rpc_loop *loop)
     uv_prepare_start(&loop->prepare, on_prepare);
     uv_check_start(&loop->check, on_check);
     uv_timer_start(&loop->tick, on_tick, TICK_MS, TICK_MS);
-    sr_pulse_beat();
-    sr_mailbox_work_in_turns(true);
+    sr_loop_heartbeat();
+    sr_mailbox_defer_wakeups(true);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
-    sr_pulse_end();
-    sr_mailbox_work_in_turns(false);
+    sr_loop_heartbeat_stop();
+    sr_mailbox_defer_wakeups(false);
     on_msg(loop);
 }
 

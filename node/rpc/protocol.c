@@ -30,7 +30,7 @@ bool rpc_protocol_begin(struct rpc_connection *connection, bool is_http2)
 ssize_t rpc_protocol_receive(struct rpc_connection *connection, const uint8_t *data, size_t size)
 {
     if (connection->http1 != NULL) {
-        rpc_http1_take(connection->http1, data, size);
+        rpc_http1_receive(connection->http1, data, size);
         return 0;
     }
     ssize_t taken = nghttp2_session_mem_recv(connection->session, data, size);
@@ -53,9 +53,9 @@ size_t rpc_protocol_detect(struct rpc_connection *connection, const uint8_t *dat
     return used;
 }
 
-bool rpc_protocol_is_over(const struct rpc_connection *connection)
+bool rpc_protocol_is_done(const struct rpc_connection *connection)
 {
-    return (connection->http1 != NULL && connection->http1->is_over) ||
+    return (connection->http1 != NULL && connection->http1->is_done) ||
            (!nghttp2_session_want_read(connection->session) &&
             !nghttp2_session_want_write(connection->session));
 }

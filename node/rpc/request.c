@@ -21,9 +21,9 @@
 /* Fewer answers than this never hold back further calls, however large they are. So one slow
  * download does not stop everything else on its connection. */
 #define RESPONSES_QUEUED_MIN 4
-/* What a call adds to unheard_bytes. Even a rejected call stays until its error is sent, so a
+/* What a call adds to unread_bytes. Even a rejected call stays until its error is sent, so a
  * client that does not read is paused after a few thousand, however small their frames are. */
-#define UNHEARD_CALL_BYTES 256
+#define UNREAD_CALL_BYTES 256
 
 int rpc_request_begin(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
@@ -34,7 +34,7 @@ int rpc_request_begin(nghttp2_session *session, const nghttp2_frame *frame, void
     }
     struct rpc_call *call = rpc_call_new(connection, frame->hd.stream_id);
     connection->receiving = call;
-    connection->unheard_bytes += connection->unheard_bytes > 0 ? UNHEARD_CALL_BYTES : 0;
+    connection->unread_bytes += connection->unread_bytes > 0 ? UNREAD_CALL_BYTES : 0;
     nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, call);
     return 0;
 }
@@ -53,7 +53,7 @@ static void headers_complete(struct rpc_call *call)
         return;
     }
     call->state = RPC_CALL_BODY;
-    call->began_ns = call->call.started_ns;
+    call->transfer_started_ns = call->call.started_ns;
     call->received_before = call->connection->received_bytes;
     call->is_stream = is_stream(call); /* the path of a JSON call is that of its method by now */
     if (call->is_stream) {
@@ -113,15 +113,15 @@ static bool unpack_json(struct rpc_call *call)
     return true;
 }
 
-static void hand_over(struct rpc_call *call)
+static void dispatch_call(struct rpc_call *call)
 {
     struct rpc_loop *loop = call->connection->loop;
     sr_check(call->state == RPC_CALL_BODY);
     if ((is_compressed(call) && !decompress(call)) || (call->json != NULL && !unpack_json(call))) {
         return;
     }
-    rpc_budget_hand(call);
-    call->state = RPC_CALL_HANDED;
+    rpc_budget_dispatch(call);
+    call->state = RPC_CALL_DISPATCHED;
     call->call.message = (struct sr_bytes){call->body.data, call->body.size};
     loop->handler.on_call(loop->handler.arg, &call->call);
 }
@@ -135,24 +135,24 @@ static bool responses_full(const struct rpc_connection *connection)
 }
 
 /* Whether @call waits for the end of the turn. So do the unary calls behind it. */
-static bool is_put_off(const struct rpc_call *call)
+static bool is_deferred(const struct rpc_call *call)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
     struct sr_bytes message = {call->body.data, call->body.size};
-    return (handler->on_ahead != NULL &&
-            handler->on_ahead(handler->arg, call->call.path, message)) ||
+    return (handler->on_prefetch != NULL &&
+            handler->on_prefetch(handler->arg, call->call.path, message)) ||
            call->connection->ready_count > 0;
 }
 
 static void message_complete(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
-    if (is_put_off(call) || responses_full(connection) || !rpc_budget_may_hand(call)) {
+    if (is_deferred(call) || responses_full(connection) || !rpc_budget_can_dispatch(call)) {
         call->state = RPC_CALL_READY;
         connection->ready_count++;
         return;
     }
-    hand_over(call);
+    dispatch_call(call);
 }
 
 /* Searches from the newest call, because thousands of watches may come before. */
@@ -175,10 +175,10 @@ void rpc_request_dispatch_ready(struct rpc_connection *connection)
          call != NULL && connection->ready_count > 0 && !responses_full(connection);
          call = next) {
         next = call->next;
-        if (call->state == RPC_CALL_READY && rpc_budget_may_hand(call)) {
+        if (call->state == RPC_CALL_READY && rpc_budget_can_dispatch(call)) {
             connection->ready_count--;
-            call->state = RPC_CALL_BODY; /* hand_over may still refuse it */
-            hand_over(call);
+            call->state = RPC_CALL_BODY; /* dispatch_call may still refuse it */
+            dispatch_call(call);
         }
     }
 }
@@ -213,7 +213,7 @@ bool rpc_request_check_prefix(struct rpc_call *call, uint32_t size_max)
 }
 
 /* Append @data to the call's message. Ignore what comes behind its end. */
-static void take_message(struct rpc_call *call, const uint8_t *data, size_t size)
+static void receive_message(struct rpc_call *call, const uint8_t *data, size_t size)
 {
     size_t used = 0;
     while (call->prefix_size < GRPC_PREFIX_BYTES && used < size) {
@@ -250,11 +250,11 @@ int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
         rpc_call_reject(call, sr_api_error_code(SR_API_TOO_MANY_REQUESTS),
                         sr_api_error_text(SR_API_TOO_MANY_REQUESTS));
     } else if (call != NULL && call->is_stream) {
-        rpc_stream_take(call, data, size);
+        rpc_stream_receive(call, data, size);
     } else if (call != NULL && call->state == RPC_CALL_BODY && call->json != NULL) {
-        rpc_web_take(call, data, size);
+        rpc_web_receive(call, data, size);
     } else if (call != NULL && call->state == RPC_CALL_BODY) {
-        take_message(call, data, size);
+        receive_message(call, data, size);
     }
     rpc_connection_mark_dirty(connection);
     return 0;

@@ -13,13 +13,13 @@ static bool is(struct sr_bytes bytes, const char *text)
     return sr_bytes_equal(bytes, sr_bytes_of(text));
 }
 
-static void take_text(struct sr_buf *out, struct sr_bytes value)
+static void copy_text(struct sr_buf *out, struct sr_bytes value)
 {
     sr_buf_clear(out);
     sr_buf_append(out, value.data, value.size);
 }
 
-static void take_method(struct rpc_call *call, struct sr_bytes value)
+static void parse_method(struct rpc_call *call, struct sr_bytes value)
 {
     call->malformed = call->malformed || call->has_method;
     static const char *const names[] = {
@@ -30,7 +30,7 @@ static void take_method(struct rpc_call *call, struct sr_bytes value)
     }
 }
 
-static void take_path(struct rpc_call *call, struct sr_bytes value)
+static void parse_path(struct rpc_call *call, struct sr_bytes value)
 {
     call->malformed = call->malformed || call->has_path || value.size == 0;
     call->has_path = true;
@@ -40,22 +40,22 @@ static void take_path(struct rpc_call *call, struct sr_bytes value)
             return;
         }
     }
-    take_text(&call->path, value);
+    copy_text(&call->path, value);
     sr_buf_append_u8(&call->path, 0);
     call->call.path = (const char *)call->path.data;
 }
 
-static void take_content_type(struct rpc_call *call, struct sr_bytes value)
+static void parse_content_type(struct rpc_call *call, struct sr_bytes value)
 {
-    take_text(&call->content_type, value);
+    copy_text(&call->content_type, value);
 }
 
-static void take_encoding(struct rpc_call *call, struct sr_bytes value)
+static void parse_encoding(struct rpc_call *call, struct sr_bytes value)
 {
-    take_text(&call->encoding, value);
+    copy_text(&call->encoding, value);
 }
 
-static void take_timeout(struct rpc_call *call, struct sr_bytes value)
+static void parse_timeout(struct rpc_call *call, struct sr_bytes value)
 {
     if (!grpc_parse_timeout(value, &call->timeout_ns)) {
         call->timeout_malformed = true;
@@ -63,7 +63,7 @@ static void take_timeout(struct rpc_call *call, struct sr_bytes value)
 }
 
 /* What is no number will not be kept to either, so the client has told nothing. */
-static void take_content_length(struct rpc_call *call, struct sr_bytes value)
+static void parse_content_length(struct rpc_call *call, struct sr_bytes value)
 {
     size_t length = 0;
     bool is_number = value.size > 0 && value.size < 16;
@@ -74,12 +74,12 @@ static void take_content_length(struct rpc_call *call, struct sr_bytes value)
     call->content_length = is_number ? length : SIZE_MAX;
 }
 
-static void take_has_leader(struct rpc_call *call, struct sr_bytes value)
+static void parse_has_leader(struct rpc_call *call, struct sr_bytes value)
 {
     call->call.has_leader = is(value, "true");
 }
 
-static void take_api_version(struct rpc_call *call, struct sr_bytes value)
+static void parse_api_version(struct rpc_call *call, struct sr_bytes value)
 {
     char text[8] = "";
     memcpy(text, value.data, value.size < sizeof(text) ? value.size : sizeof(text) - 1);
@@ -101,26 +101,26 @@ static void set_token(struct rpc_call *call, struct sr_bytes value)
     call->call.token = (const char *)call->token.data;
 }
 
-static void take_token(struct rpc_call *call, struct sr_bytes value)
+static void parse_token(struct rpc_call *call, struct sr_bytes value)
 {
     call->has_token = true;
     set_token(call, value);
 }
 
-static void take_authorization(struct rpc_call *call, struct sr_bytes value)
+static void parse_authorization(struct rpc_call *call, struct sr_bytes value)
 {
     if (!call->has_token) {
         set_token(call, value);
     }
 }
 
-static void take_request_id(struct rpc_call *call, struct sr_bytes value)
+static void parse_request_id(struct rpc_call *call, struct sr_bytes value)
 {
     call->call.has_request_id = grpc_parse_request_id(value, call->call.request_id);
     call->request_id_malformed |= !call->call.has_request_id;
 }
 
-static void take_request_tag(struct rpc_call *call, struct sr_bytes value)
+static void parse_request_tag(struct rpc_call *call, struct sr_bytes value)
 {
     call->call.has_request_tag = grpc_parse_request_id(value, call->call.request_tag);
     call->request_id_malformed |= !call->call.has_request_tag;
@@ -128,21 +128,21 @@ static void take_request_tag(struct rpc_call *call, struct sr_bytes value)
 
 static const struct known_header {
     const char *name;
-    void (*take)(struct rpc_call *call, struct sr_bytes value);
+    void (*parse)(struct rpc_call *call, struct sr_bytes value);
     bool is_metadata; /* of gRPC, and not of HTTP */
 } known_headers[] = {
-    {":path", take_path, false},
-    {":method", take_method, false},
-    {"content-type", take_content_type, false},
-    {"grpc-timeout", take_timeout, false},
-    {"grpc-encoding", take_encoding, false},
-    {"content-length", take_content_length, false},
-    {"hasleader", take_has_leader, true},
-    {"client-api-version", take_api_version, true},
-    {"token", take_token, true},
-    {"authorization", take_authorization, true},
-    {"strongroom-request-id", take_request_id, true},
-    {"strongroom-request-tag", take_request_tag, true},
+    {":path", parse_path, false},
+    {":method", parse_method, false},
+    {"content-type", parse_content_type, false},
+    {"grpc-timeout", parse_timeout, false},
+    {"grpc-encoding", parse_encoding, false},
+    {"content-length", parse_content_length, false},
+    {"hasleader", parse_has_leader, true},
+    {"client-api-version", parse_api_version, true},
+    {"token", parse_token, true},
+    {"authorization", parse_authorization, true},
+    {"strongroom-request-id", parse_request_id, true},
+    {"strongroom-request-tag", parse_request_tag, true},
 };
 
 /* etcd's gateway has metadata behind a prefix. */
@@ -181,7 +181,7 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
     }
     const struct known_header *known = find_header((struct sr_bytes){name, name_size});
     if (known != NULL) {
-        known->take(call, (struct sr_bytes){value, value_size});
+        known->parse(call, (struct sr_bytes){value, value_size});
     }
     return 0;
 }

@@ -55,7 +55,7 @@ void rpc_response_queued(struct rpc_call *call, size_t size)
 {
     sr_check(call->reply_left == 0);
     rpc_budget_set_response(call, call->reply.size);
-    call->began_ns = sr_clock_monotonic_ns();
+    call->transfer_started_ns = sr_clock_monotonic_ns();
     call->reply_left = size;
     call->connection->response_bytes += size;
     call->connection->responses_queued += size > 0;
@@ -123,7 +123,7 @@ void rpc_response_begin(struct rpc_call *call, nghttp2_data_source_read_callback
 static void reply_once(struct sr_call *public_call, struct sr_buf *message)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    sr_check(call->state == RPC_CALL_HANDED && !call->streams);
+    sr_check(call->state == RPC_CALL_DISPATCHED && !call->streams);
     sr_check(message->size <= UINT32_MAX);
     if (message->size <= COPIED_REPLY_BYTES_MAX) {
         sr_buf_append(&call->reply, message->data, message->size);
@@ -133,7 +133,7 @@ static void reply_once(struct sr_call *public_call, struct sr_buf *message)
         call->reply = *message;
         *message = (struct sr_buf){0};
     }
-    rpc_call_leave(call);
+    rpc_call_finish(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, public_call, SR_GRPC_OK, true);
     rpc_response_queued(call, GRPC_PREFIX_BYTES + call->reply.size);
     rpc_response_begin(call, read_reply);
@@ -154,7 +154,7 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_
         rpc_stream_end(call, code, text);
         return;
     }
-    rpc_call_leave(call);
+    rpc_call_finish(call);
     rpc_budget_set_response(call, 0);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, known);
     if (call->is_web) {
@@ -175,14 +175,14 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_
 void rpc_fail_call(struct sr_call *public_call, enum sr_grpc_code code, const char *text)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    sr_check(call->state == RPC_CALL_HANDED && code != SR_GRPC_OK);
+    sr_check(call->state == RPC_CALL_DISPATCHED && code != SR_GRPC_OK);
     rpc_respond_status(call, "200", code, text, code != SR_GRPC_UNIMPLEMENTED);
 }
 
 void rpc_end_stream(struct sr_call *public_call)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    sr_check(call->state == RPC_CALL_HANDED);
+    sr_check(call->state == RPC_CALL_DISPATCHED);
     rpc_respond_status(call, "200", SR_GRPC_OK, "", true);
 }
 
@@ -191,14 +191,14 @@ const struct sr_call_operations rpc_operations = {.reply = reply_once,
                                                   .end = rpc_end_stream,
                                                   .reject = rpc_fail_call,
                                                   .read = rpc_call_read,
-                                                  .gather = rpc_call_gather,
+                                                  .reserve = rpc_call_reserve,
                                                   .resume = rpc_stream_resume,
                                                   .has_space = rpc_stream_has_space};
 
 void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code)
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
-    rpc_call_leave(call);
+    rpc_call_finish(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, false);
     rpc_response_submitted(call,
                          nghttp2_submit_rst_stream(call->connection->session, NGHTTP2_FLAG_NONE,

@@ -35,13 +35,13 @@ struct sr_rpc_handler {
     /* A first look at the @message of a unary call; it may be compressed, or JSON. True: the
      * service has asked the processor for memory, so on_call comes at the end of the turn. May be
      * NULL. */
-    bool (*on_ahead)(void *arg, const char *path, struct sr_bytes message);
+    bool (*on_prefetch)(void *arg, const char *path, struct sr_bytes message);
     /* Whether the clients of @path may send several messages. Then on_call gets the first one, and
      * on_message each further one. NULL: no path is such. */
     bool (*is_stream)(void *arg, const char *path);
     /* Called at each tick for such a call until its first message arrives. An error ends the call.
      * May be NULL. */
-    enum sr_api_error (*on_silent)(void *arg, const struct sr_call *call, uint64_t now_ns);
+    enum sr_api_error (*on_idle_stream)(void *arg, const struct sr_call *call, uint64_t now_ns);
     /* The next message of such a call is in call->message until this returns. False: the service
      * cannot take it now. Then it comes again after sr_call_resume, and nothing comes before. */
     bool (*on_message)(void *arg, struct sr_call *call);
@@ -123,7 +123,7 @@ struct sr_rpc_metrics {
     struct sr_gauge served_bytes;   /* requests that it has, without reads */
     struct sr_gauge read_bytes;     /* reads that it has; they may take long */
     struct sr_gauge response_bytes;   /* answers, gathered or not taken yet */
-    struct sr_counter too_slow;     /* calls that were ended because the client was too slow */
+    struct sr_counter slow_aborts;     /* calls that were ended because the client was too slow */
     struct sr_counter received_bytes;
     struct sr_counter sent_bytes;
     struct sr_rpc_method_metrics methods[SR_RPC_METHODS_MAX];

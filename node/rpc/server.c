@@ -33,7 +33,7 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
     return rpc;
 }
 
-static int open_parts(struct sr_rpc *rpc, const struct sr_rpc_options *options, struct sr_err *err)
+static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *options, struct sr_err *err)
 {
     int status = sr_tls_server_new(options->tls, "h2,http/1.1,http/1.0", true, &rpc->tls, err);
     if (status != SR_OK) {
@@ -49,7 +49,7 @@ static int open_parts(struct sr_rpc *rpc, const struct sr_rpc_options *options, 
         if (status != SR_OK) {
             return status;
         }
-        loop->guests.slots = SR_GUESTS_MAX / options->loop_count;
+        loop->handshakes.slots = SR_PENDING_HANDSHAKES_MAX / options->loop_count;
         rpc->loop_count++;
     }
     return rpc_acceptor_attach(&rpc->acceptor, &rpc->loops[0].uv, err);
@@ -59,7 +59,7 @@ int sr_rpc_open(const struct sr_rpc_options *options, struct sr_rpc **ret, struc
 {
     sr_check(options->loop_count >= 1 && options->loop_count <= RPC_LOOPS_MAX);
     struct sr_rpc *rpc = rpc_new(options);
-    int status = open_parts(rpc, options, err);
+    int status = open_components(rpc, options, err);
     if (status != SR_OK) {
         sr_rpc_free(rpc);
         return status;

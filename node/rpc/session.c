@@ -14,8 +14,8 @@
 #define RESETS_PER_SECOND 1024
 /* How many odd frames nghttp2 accepts, in a burst and then in each second. The limit is high: it is
  * only for clients that never stop, because we stop reading from a client that does not read. */
-#define ODDITIES_BURST      65536
-#define ODDITIES_PER_SECOND 8192
+#define GLITCH_BURST      65536
+#define GLITCHES_PER_SECOND 8192
 /* How many answers to PING and SETTINGS may wait when the client does not read. */
 #define ACKS_WAITING_MAX 1000
 #define SETTINGS_MAX     32
@@ -31,14 +31,14 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     (void)session;
     switch (frame->hd.type) {
     case NGHTTP2_SETTINGS:
-        connection->greeted = true;
+        connection->has_preface = true;
         break;
     case NGHTTP2_HEADERS:
     case NGHTTP2_DATA:
         rpc_request_frame(connection, frame);
         break;
     case NGHTTP2_PING:
-        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0 && connection->drain == RPC_DRAIN_NOTICED &&
+        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0 && connection->drain == RPC_DRAIN_NOTIFIED &&
             memcmp(frame->ping.opaque_data, rpc_drain_ping, sizeof(rpc_drain_ping)) == 0) {
             rpc_connection_drain(connection);
         }
@@ -76,7 +76,7 @@ static void set_options(nghttp2_option *option)
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
 #if NGHTTP2_VERSION_NUM >= 0x014300
-    nghttp2_option_set_glitch_rate_limit(option, ODDITIES_BURST, ODDITIES_PER_SECOND);
+    nghttp2_option_set_glitch_rate_limit(option, GLITCH_BURST, GLITCHES_PER_SECOND);
 #endif
     nghttp2_option_set_max_outbound_ack(option, ACKS_WAITING_MAX);
     nghttp2_option_set_max_settings(option, SETTINGS_MAX);

@@ -49,9 +49,9 @@ static bool unpack_message(struct rpc_call *call, struct sr_buf *plain, struct s
     struct sr_err err = {0};
     sr_buf_clear(plain);
     if (call->json != NULL) {
-        bool is_good = rpc_web_unpack(call, *message, plain);
+        bool ok = rpc_web_unpack(call, *message, plain);
         *message = (struct sr_bytes){plain->data, plain->size};
-        return is_good;
+        return ok;
     }
     if (call->prefix[0] == 0) {
         return true;
@@ -67,14 +67,14 @@ static bool unpack_message(struct rpc_call *call, struct sr_buf *plain, struct s
 }
 
 /* Give @message to the service. False: it cannot take it now. */
-static bool hand_message(struct rpc_call *call, struct sr_bytes message)
+static bool dispatch_message(struct rpc_call *call, struct sr_bytes message)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
     bool taken = true;
     call->call.message = message;
     call->is_delivering = true;
     if (call->state == RPC_CALL_BODY) {
-        call->state = RPC_CALL_HANDED;
+        call->state = RPC_CALL_DISPATCHED;
         handler->on_call(handler->arg, &call->call);
     } else {
         taken = handler->on_message(handler->arg, &call->call);
@@ -85,13 +85,13 @@ static bool hand_message(struct rpc_call *call, struct sr_bytes message)
 }
 
 /* Whether nothing but space follows the last JSON value. */
-static bool is_only_space(const struct rpc_call *call)
+static bool is_only_whitespace(const struct rpc_call *call)
 {
-    return call->json != NULL && !call->scan.has_begun && !call->is_paused;
+    return call->json != NULL && !call->scan.started && !call->is_paused;
 }
 
 /* Hand over what is complete. Returns how many bytes of the body that was. */
-static size_t hand_messages(struct rpc_call *call)
+static size_t dispatch_messages(struct rpc_call *call)
 {
     struct sr_buf plain = {0};
     struct sr_bytes message;
@@ -101,14 +101,14 @@ static size_t hand_messages(struct rpc_call *call)
         if (!unpack_message(call, &plain, &message)) {
             break;
         }
-        call->is_paused = !hand_message(call, message);
+        call->is_paused = !dispatch_message(call, message);
         if (call->state == RPC_CALL_RESPONDED) {
             break;
         }
         at = call->is_paused ? at : end;
     }
     sr_buf_close(&plain);
-    if (is_only_space(call)) {
+    if (is_only_whitespace(call)) {
         call->scan = (struct sr_json_scan){0};
         return call->body.size;
     }
@@ -137,7 +137,7 @@ static void end_messages(struct rpc_call *call)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
     if (call->json != NULL && call->body.size == 0 && call->state == RPC_CALL_BODY) {
-        (void)hand_message(call, (struct sr_bytes){0}); /* no JSON at all is an empty message */
+        (void)dispatch_message(call, (struct sr_bytes){0}); /* no JSON at all is an empty message */
         if (call->state == RPC_CALL_RESPONDED) {
             return;
         }
@@ -150,15 +150,15 @@ static void end_messages(struct rpc_call *call)
     handler->on_half_close(handler->arg, &call->call);
 }
 
-static void go_on(struct rpc_call *call)
+static void process_body(struct rpc_call *call)
 {
-    size_t taken = hand_messages(call);
+    size_t taken = dispatch_messages(call);
     if (call->state == RPC_CALL_RESPONDED) {
         return;
     }
     sr_buf_consume(&call->body, taken);
     sr_buf_trim(&call->body);
-    rpc_budget_gathered(call, call->body.size);
+    rpc_budget_set_buffered(call, call->body.size);
     if (call->is_paused || call->body.size == 0) {
         call->partial_ns = 0;
     } else if (taken > 0 || call->partial_ns == 0) {
@@ -170,36 +170,36 @@ static void go_on(struct rpc_call *call)
     }
 }
 
-void rpc_stream_take(struct rpc_call *call, const uint8_t *data, size_t size)
+void rpc_stream_receive(struct rpc_call *call, const uint8_t *data, size_t size)
 {
     if (call->state == RPC_CALL_RESPONDED) {
         return;
     }
     sr_buf_append(&call->body, data, size);
     sr_check(call->body.size <= RPC_STREAM_WINDOW_BYTES + CREDIT_BYTES);
-    go_on(call);
+    process_body(call);
 }
 
 void rpc_stream_half_close(struct rpc_call *call)
 {
     if (call->state != RPC_CALL_RESPONDED) {
         call->half_closed = true;
-        go_on(call);
+        process_body(call);
     }
 }
 
 void rpc_stream_resume(struct sr_call *public_call)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    sr_check(call->state == RPC_CALL_HANDED && !call->is_delivering);
+    sr_check(call->state == RPC_CALL_DISPATCHED && !call->is_delivering);
     if (call->is_paused) {
         call->is_paused = false;
-        go_on(call);
+        process_body(call);
     }
 }
 
-bool rpc_stream_is_late(const struct rpc_call *call, uint64_t now_ns)
+bool rpc_stream_is_timed_out(const struct rpc_call *call, uint64_t now_ns)
 {
-    return call->is_stream && call->state == RPC_CALL_HANDED && call->partial_ns != 0 &&
+    return call->is_stream && call->state == RPC_CALL_DISPATCHED && call->partial_ns != 0 &&
            now_ns - call->partial_ns > SR_HEAD_TIMEOUT_MS * UINT64_C(1000000);
 }

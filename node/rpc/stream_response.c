@@ -77,7 +77,7 @@ static size_t begin_adding(struct rpc_call *call)
     if (call->reply_left == 0 || call->reply_offset > call->reply.size / 2) {
         sr_buf_consume(&call->reply, call->reply_offset);
         call->reply_offset = 0;
-        call->began_ns = sr_clock_monotonic_ns(); /* budget.c measures the rate from here */
+        call->transfer_started_ns = sr_clock_monotonic_ns(); /* budget.c measures the rate from here */
     }
     return call->reply.size;
 }
@@ -103,7 +103,7 @@ bool rpc_stream_has_space(struct sr_call *public_call)
 bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    sr_check(call->state == RPC_CALL_HANDED && message->size <= UINT32_MAX);
+    sr_check(call->state == RPC_CALL_DISPATCHED && message->size <= UINT32_MAX);
     if (!rpc_stream_has_space(public_call) &&
         (rpc_budget_responses_full(call->connection->loop) ||
          call->reply_left + message->size > SR_STREAM_BYTES_WAITING_MAX)) {
@@ -133,7 +133,7 @@ void rpc_stream_end(struct rpc_call *call, enum sr_grpc_code code, const char *t
     }
     grpc_encode_message(&call->end_text, text);
     call->end_code = code;
-    rpc_call_leave(call);
+    rpc_call_finish(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, true);
     resume_stream(call);
 }

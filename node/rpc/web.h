@@ -12,7 +12,7 @@
 /* The headers are complete. True: the call has been answered. Otherwise a JSON message follows. */
 bool rpc_web_begin(struct rpc_call *call);
 /* More of the one JSON message has come. */
-void rpc_web_take(struct rpc_call *call, const uint8_t *data, size_t size);
+void rpc_web_receive(struct rpc_call *call, const uint8_t *data, size_t size);
 /* Append what @json means to @out, packed. False: the call was refused. */
 bool rpc_web_unpack(struct rpc_call *call, struct sr_bytes json, struct sr_buf *out);
 /* Get the next JSON value of a stream, at @at of the body. False: it has not come as a whole, or

@@ -37,8 +37,8 @@ static void respond_with_page(struct rpc_call *call)
         rpc_web_respond_text(call, "403", "a client certificate is required\n");
         return;
     }
-    bool is_there = handler->on_page != NULL && handler->on_page(handler->arg, &page);
-    if (!is_there) {
+    bool found = handler->on_page != NULL && handler->on_page(handler->arg, &page);
+    if (!found) {
         rpc_web_respond_text(call, "404", "404 page not found\n");
     } else if (call->method == RPC_GET || call->method == RPC_HEAD) {
         rpc_web_respond(call, status_text(page.status), page.type, &page.body);
@@ -84,7 +84,7 @@ static void reject_too_large(struct rpc_call *call, size_t size, size_t size_max
     rpc_call_reject(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
 }
 
-void rpc_web_take(struct rpc_call *call, const uint8_t *data, size_t size)
+void rpc_web_receive(struct rpc_call *call, const uint8_t *data, size_t size)
 {
     bool is_first = call->body.size == 0;
     bool has_length = call->content_length != SIZE_MAX;

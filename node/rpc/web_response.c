@@ -23,7 +23,7 @@
 
 #define JSON "application/json"
 /* A larger answer is written in pieces of this size, while the client takes it. */
-#define PIECE_BYTES ((size_t)256 * 1024)
+#define FRAGMENT_BYTES ((size_t)256 * 1024)
 
 /* How HTTP names the errors of gRPC. */
 static const struct {
@@ -123,7 +123,7 @@ void rpc_web_respond(struct rpc_call *call, const char *status, const char *type
                     struct sr_buf *body)
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
-    rpc_call_leave(call);
+    rpc_call_finish(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, SR_GRPC_OK, false);
     sr_buf_close(&call->reply);
     call->reply = *body;
@@ -239,7 +239,7 @@ void rpc_web_begin_stream(struct rpc_call *call, nghttp2_data_source_read_callba
 
 struct rpc_download {
     struct sr_to_json writer;
-    struct sr_buf piece;
+    struct sr_buf fragment;
     size_t taken; /* of the piece */
     bool is_last; /* the piece */
 };
@@ -248,22 +248,22 @@ void rpc_download_free(struct rpc_download *download)
 {
     if (download != NULL) {
         sr_to_json_close(&download->writer);
-        sr_buf_close(&download->piece);
+        sr_buf_close(&download->fragment);
         sr_free(download);
     }
 }
 
-static void make_piece(struct rpc_call *call)
+static void make_fragment(struct rpc_call *call)
 {
     struct rpc_download *download = call->download;
     size_t before = download->writer.at;
-    sr_buf_clear(&download->piece);
+    sr_buf_clear(&download->fragment);
     download->taken = 0;
-    size_t begin = begin_chunk(call, &download->piece);
-    download->is_last = !sr_to_json_next(&download->writer, PIECE_BYTES, &download->piece);
-    end_chunk(call, &download->piece, begin);
+    size_t begin = begin_chunk(call, &download->fragment);
+    download->is_last = !sr_to_json_next(&download->writer, FRAGMENT_BYTES, &download->fragment);
+    end_chunk(call, &download->fragment, begin);
     if (download->is_last) {
-        put_last_chunk(call, &download->piece);
+        put_last_chunk(call, &download->fragment);
     }
     rpc_response_consumed(call, download->writer.at - before);
 }
@@ -276,14 +276,14 @@ static ssize_t read_download(nghttp2_session *session, int32_t stream_id, uint8_
     (void)user_data;
     struct rpc_call *call = source->ptr;
     struct rpc_download *download = call->download;
-    if (download->taken == download->piece.size) {
-        make_piece(call);
+    if (download->taken == download->fragment.size) {
+        make_fragment(call);
     }
-    size_t left = download->piece.size - download->taken;
+    size_t left = download->fragment.size - download->taken;
     size_t taken = size < left ? size : left;
-    memcpy(out, download->piece.data + download->taken, taken);
+    memcpy(out, download->fragment.data + download->taken, taken);
     download->taken += taken;
-    if (download->is_last && download->taken == download->piece.size) {
+    if (download->is_last && download->taken == download->fragment.size) {
         *data_flags |= NGHTTP2_DATA_FLAG_EOF;
     }
     return (ssize_t)taken;
@@ -295,10 +295,10 @@ static void reply_json(struct sr_call *public_call, struct sr_buf *message)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     struct sr_bytes packed = {message->data, message->size};
-    sr_check(call->state == RPC_CALL_HANDED && !call->streams);
-    rpc_call_leave(call);
+    sr_check(call->state == RPC_CALL_DISPATCHED && !call->streams);
+    rpc_call_finish(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, public_call, SR_GRPC_OK, true);
-    if (message->size <= PIECE_BYTES) {
+    if (message->size <= FRAGMENT_BYTES) {
         sr_to_json(call->json->response, packed, &call->reply);
         sr_buf_clear(message);
         send_reply(call, "200", JSON);
@@ -318,6 +318,6 @@ const struct sr_call_operations rpc_web_operations = {.reply = reply_json,
                                                       .end = rpc_end_stream,
                                                       .reject = rpc_fail_call,
                                                       .read = rpc_call_read,
-                                                      .gather = rpc_call_gather,
+                                                      .reserve = rpc_call_reserve,
                                                       .resume = rpc_stream_resume,
                                                       .has_space = rpc_stream_has_space};

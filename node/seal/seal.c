@@ -23,38 +23,38 @@
 static char **arguments;
 static char directory[PATH_MAX];
 static char note[SR_SEAL_NOTE_BYTES]; /* valid once is_sealing is true */
-static pthread_mutex_t beginning = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t start_mutex = PTHREAD_MUTEX_INITIALIZER;
 static atomic_bool is_sealing;
-static atomic_bool is_recorded;
+static atomic_bool is_audited;
 static atomic_bool is_urgent;
-static sem_t to_seal;
-static sem_t to_mark;
+static sem_t seal_sem;
+static sem_t marker_sem;
 
-static void begin_with(const char *text)
+static void start_seal(const char *text)
 {
-    pthread_mutex_lock(&beginning);
+    pthread_mutex_lock(&start_mutex);
     if (!is_sealing) {
         (void)snprintf(note, sizeof(note), "%s", text);
         is_sealing = true;
-        sem_post(&to_mark);
-        sem_post(&to_seal);
+        sem_post(&marker_sem);
+        sem_post(&seal_sem);
     }
-    pthread_mutex_unlock(&beginning);
+    pthread_mutex_unlock(&start_mutex);
 }
 
 void sr_seal_begin(const char *actor, const char *reason)
 {
     char text[SR_SEAL_NOTE_BYTES];
-    char now[SR_UNRECORDED_TIME_BYTES];
-    (void)snprintf(text, sizeof(text), "%s by %s%s%s", sr_unrecorded_now(now), actor,
+    char now[SR_AUDIT_SPOOL_TIME_BYTES];
+    (void)snprintf(text, sizeof(text), "%s by %s%s%s", sr_audit_spool_now(now), actor,
                    *reason != '\0' ? ": " : "", reason);
-    begin_with(text);
+    start_seal(text);
 }
 
 void sr_seal_again(const char *text)
 {
     is_urgent = true;
-    begin_with(text);
+    start_seal(text);
     for (;;) {
         pause();
     }
@@ -65,53 +65,53 @@ const atomic_bool *sr_seal_flag(void)
     return &is_sealing;
 }
 
-const char *sr_seal_unrecorded(void)
+const char *sr_seal_pending_audit(void)
 {
-    return is_sealing && !is_recorded ? note : NULL;
+    return is_sealing && !is_audited ? note : NULL;
 }
 
-void sr_seal_set_recorded(void)
+void sr_seal_set_audited(void)
 {
-    is_recorded = true;
+    is_audited = true;
 }
 
 void sr_seal_finish(void)
 {
     if (is_sealing) {
-        (void)sr_seal_mark(directory, note, &(struct sr_err){0});
+        (void)sr_seal_marker_write(directory, note, &(struct sr_err){0});
     }
 }
 
 /* The next program writes the mark, too, and tells if that fails. This one is for a crash. */
 static void *run_marker(void *arg)
 {
-    while (sem_wait(&to_mark) != 0) {
+    while (sem_wait(&marker_sem) != 0) {
     }
     sr_seal_finish();
     return arg;
 }
 
-static void *run_sealer(void *arg)
+static void *run_seal(void *arg)
 {
-    while (sem_wait(&to_seal) != 0) {
+    while (sem_wait(&seal_sem) != 0) {
     }
     sr_seal_begin("a signal", "");
     if (!is_urgent) {
         sr_log(SR_LOG_WARN, "node", "sealing", "note=\"%s\"", note);
         usleep(SR_SEAL_GRACE_MS * 1000);
     }
-    char where[PATH_MAX + 64];
-    char what[SR_SEAL_NOTE_BYTES + 64];
-    (void)snprintf(where, sizeof(where), SR_SEAL_DIR_VARIABLE "=%s", directory);
-    (void)snprintf(what, sizeof(what), SR_SEAL_NOTE_VARIABLE "=%s%s",
-                   is_recorded ? SR_SEAL_RECORDED : "", note);
+    char dir_variable[PATH_MAX + 64];
+    char note_variable[SR_SEAL_NOTE_BYTES + 64];
+    (void)snprintf(dir_variable, sizeof(dir_variable), SR_SEAL_DIR_VARIABLE "=%s", directory);
+    (void)snprintf(note_variable, sizeof(note_variable), SR_SEAL_NOTE_VARIABLE "=%s%s",
+                   is_audited ? SR_SEAL_AUDITED : "", note);
     size_t count = 0;
     while (environ[count] != NULL) {
         count++;
     }
     char **environment = sr_calloc(count + 3, sizeof(char *));
-    environment[0] = where;
-    environment[1] = what;
+    environment[0] = dir_variable;
+    environment[1] = note_variable;
     memcpy(environment + 2, environ, count * sizeof(char *));
     sr_wipe_and_exec(arguments, environment, EXIT_NO_RESTART);
     return arg;
@@ -120,19 +120,19 @@ static void *run_sealer(void *arg)
 static void on_signal(int number)
 {
     (void)number;
-    sem_post(&to_seal);
+    sem_post(&seal_sem);
 }
 
 void sr_seal_listen(void)
 {
-    sr_check(sem_init(&to_seal, 0, 0) == 0 && sem_init(&to_mark, 0, 0) == 0);
+    sr_check(sem_init(&seal_sem, 0, 0) == 0 && sem_init(&marker_sem, 0, 0) == 0);
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
     sr_check(sigaction(SIGUSR2, &action, NULL) == 0);
 }
 
-void sr_seal_forget_signals(void)
+void sr_seal_discard_signals(void)
 {
-    while (sem_trywait(&to_seal) == 0) {
+    while (sem_trywait(&seal_sem) == 0) {
     }
 }
 
@@ -141,6 +141,6 @@ void sr_seal_arm(char **argv, const char *data_dir)
     arguments = argv;
     (void)snprintf(directory, sizeof(directory), "%s", data_dir);
     sr_wipe_prepare();
-    sr_thread_start_detached("sr-seal", run_sealer);
+    sr_thread_start_detached("sr-seal", run_seal);
     sr_thread_start_detached("sr-seal-mark", run_marker);
 }

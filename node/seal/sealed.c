@@ -38,7 +38,7 @@ static struct {
     int lock;
     int listener;
     int caller; /* waits for the outcome of its unseal */
-    struct ucred who;
+    struct ucred peer;
 } sealed = {.lock = -1, .listener = -1, .caller = -1};
 
 /* Commands that fetch keys and credentials lead process groups of their own. The wiper does not. */
@@ -75,12 +75,12 @@ bool sr_sealed_resume(const char *program)
     return true;
 }
 
-bool sr_sealed_is(const struct sr_config *config)
+bool sr_node_is_sealed(const struct sr_config *config)
 {
     if (!sealed.is_resumed) {
         (void)snprintf(sealed.dir, sizeof(sealed.dir), "%s", config->data_dir);
     }
-    return sealed.is_resumed || sr_seal_is_marked(sealed.dir, sealed.note);
+    return sealed.is_resumed || sr_seal_marker_read(sealed.dir, sealed.note);
 }
 
 /* ---- Waiting ---- */
@@ -95,7 +95,7 @@ static void open_port(const struct sr_config *config, struct sr_err *err)
     struct sr_tls_files tls = {0};
     struct sr_admin_options options = {.listen = config->admin.listen,
                                        .loopback_listen = config->admin.loopback_listen,
-                                       .open_probes = config->admin.open_probes,
+                                       .unauthenticated_probes = config->admin.open_probes,
                                        .node_name = config->name,
                                        .zone = sr_config_self(config)->zone,
                                        .cluster_name = config->cluster.name,
@@ -127,7 +127,7 @@ static void set_up(const char *path, struct sr_err *err)
         (sealed.config != NULL || sr_config_load(path, &sealed.config, err) == SR_OK)) {
         open_port(sealed.config, err);
     }
-    sealed.is_marked = sealed.is_marked || sr_seal_mark(sealed.dir, sealed.note, err) == SR_OK;
+    sealed.is_marked = sealed.is_marked || sr_seal_marker_write(sealed.dir, sealed.note, err) == SR_OK;
     if (sealed.listener < 0 &&
         (sealed.lock >= 0 || sr_datadir_lock(sealed.dir, &sealed.lock, err) == SR_OK)) {
         sealed.listener = sr_unseal_socket(sealed.dir, true);
@@ -150,7 +150,7 @@ static void respond(const char *text)
 }
 
 /* True: somebody who may wants the node unsealed, and @ret has its configuration. */
-static bool take_request(const char *path, struct sr_config **ret)
+static bool accept_request(const char *path, struct sr_config **ret)
 {
     char request[sizeof(SR_UNSEAL_REQUEST) + 1] = "";
     struct sr_err err = {0};
@@ -162,9 +162,9 @@ static bool take_request(const char *path, struct sr_config **ret)
         recv(sealed.caller, request, sizeof(request) - 1, MSG_DONTWAIT) <= 0 ||
         strcmp(request, SR_UNSEAL_REQUEST) != 0) {
         respond("not a request");
-    } else if (getsockopt(sealed.caller, SOL_SOCKET, SO_PEERCRED, &sealed.who,
-                          &(socklen_t){sizeof(sealed.who)}) != 0 ||
-               (sealed.who.uid != 0 && sealed.who.uid != geteuid())) {
+    } else if (getsockopt(sealed.caller, SOL_SOCKET, SO_PEERCRED, &sealed.peer,
+                          &(socklen_t){sizeof(sealed.peer)}) != 0 ||
+               (sealed.peer.uid != 0 && sealed.peer.uid != geteuid())) {
         respond("only root and the user of the node may unseal it");
     } else if (sr_config_load(path, ret, &err) != SR_OK) {
         respond(err.text);
@@ -190,11 +190,11 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
             sr_log(SR_LOG_ERROR, "node", "sealed, but not ready to wait", "reason=\"%s\"",
                    missing.text);
         }
-        bool is_asked = is_readable(sealed.listener, TICK_MS);
+        bool has_request = is_readable(sealed.listener, TICK_MS);
         while (waitpid(-1, NULL, WNOHANG) > 0) {
         }
-        if (is_asked && take_request(path, config)) {
-            sr_seal_forget_signals();
+        if (has_request && accept_request(path, config)) {
+            sr_seal_discard_signals();
             sealed.is_unsealing = true;
             close(sealed.listener);
             close(sealed.lock);
@@ -222,18 +222,18 @@ void sr_sealed_close_port(void)
 static int audit_attempt(const struct sr_err *failure, struct sr_err *err)
 {
     char text[SR_ERR_TEXT_MAX + 64];
-    char now[SR_UNRECORDED_TIME_BYTES];
-    if (strncmp(sealed.note, SR_SEAL_RECORDED, strlen(SR_SEAL_RECORDED)) != 0) {
-        int status = sr_unrecorded_add(sealed.dir, true, "node.seal", sealed.note, err);
+    char now[SR_AUDIT_SPOOL_TIME_BYTES];
+    if (strncmp(sealed.note, SR_SEAL_AUDITED, strlen(SR_SEAL_AUDITED)) != 0) {
+        int status = sr_audit_spool_add(sealed.dir, true, "node.seal", sealed.note, err);
         if (status != SR_OK) {
             return status;
         }
-        (void)snprintf(text, sizeof(text), SR_SEAL_RECORDED "%s", sealed.note);
+        (void)snprintf(text, sizeof(text), SR_SEAL_AUDITED "%s", sealed.note);
         memcpy(sealed.note, text, sizeof(sealed.note) - 1);
     }
-    (void)snprintf(text, sizeof(text), "%s by uid %u%s%s", sr_unrecorded_now(now), sealed.who.uid,
+    (void)snprintf(text, sizeof(text), "%s by uid %u%s%s", sr_audit_spool_now(now), sealed.peer.uid,
                    failure != NULL ? ": " : "", failure != NULL ? failure->text : "");
-    return sr_unrecorded_add(sealed.dir, failure == NULL,
+    return sr_audit_spool_add(sealed.dir, failure == NULL,
                              failure == NULL ? "node.unseal" : "node.unseal_failed", text, err);
 }
 
@@ -244,7 +244,7 @@ void sr_sealed_respond(const struct sr_err *failure)
         return;
     }
     int status = audit_attempt(failure, &err);
-    if (failure == NULL && (status != SR_OK || sr_seal_unmark(sealed.dir, &err) != SR_OK)) {
+    if (failure == NULL && (status != SR_OK || sr_seal_marker_remove(sealed.dir, &err) != SR_OK)) {
         failure = &err;
     }
     if (failure == NULL && *sr_seal_flag()) {
@@ -253,12 +253,12 @@ void sr_sealed_respond(const struct sr_err *failure)
         failure = &err;
     }
     if (failure != NULL) { /* the start may have had keys already */
-        sr_log(SR_LOG_ERROR, "node", "not unsealed", "uid=%u reason=\"%s\"", sealed.who.uid,
+        sr_log(SR_LOG_ERROR, "node", "not unsealed", "uid=%u reason=\"%s\"", sealed.peer.uid,
                failure->text);
         respond(failure->text);
-        sr_log_finish();
+        sr_log_flush();
         sr_seal_again(sealed.note);
     }
-    sr_log(SR_LOG_WARN, "node", "unsealed", "uid=%u", sealed.who.uid);
+    sr_log(SR_LOG_WARN, "node", "unsealed", "uid=%u", sealed.peer.uid);
     respond(SR_UNSEAL_DONE);
 }

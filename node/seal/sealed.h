@@ -13,7 +13,7 @@
 /* Call it first in main. True: this process has just sealed itself, and has now cleaned up. */
 bool sr_sealed_resume(const char *program);
 /* Whether the node is sealed. @config may be NULL after the above was true. */
-bool sr_sealed_is(const struct sr_config *config);
+bool sr_node_is_sealed(const struct sr_config *config);
 /* Wait for an unseal, and replace *@config, which may be NULL, by what @path says then. SR_CLOSED:
  * @stop became true. SR_REJECTED: another process has the directory. */
 int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_bool *stop,

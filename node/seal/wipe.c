@@ -26,10 +26,10 @@
 #include "base/thread.h"
 
 #define STACK_BYTES (64 * 1024)
-#define LOOK_MS     100
+#define POLL_MS     100
 /* execve itself may hang before it has killed a thread, on the disk of the binary. */
-#define LOOKS_TO_CUT  5
-#define LOOKS_TO_KILL 50
+#define POLLS_TO_DISCONNECT  5
+#define POLLS_TO_KILL 50
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define HAS_WIPER false /* a sanitizer cannot lose its own memory */
@@ -71,15 +71,15 @@ static void wipe_range(const struct wiper *wiper, uintptr_t at, uintptr_t end)
 static void wipe_memory(const struct wiper *wiper, const char *flag)
 {
     int fd = (int)syscall(SYS_openat, AT_FDCWD, "/proc/self/smaps", O_RDONLY);
-    char piece[4096];
+    char chunk[4096];
     char line[160];
     size_t used = 0;
     uintptr_t start = 0;
     uintptr_t end = 0;
-    for (long got = 0; (got = syscall(SYS_read, fd, piece, sizeof(piece))) > 0;) {
+    for (long got = 0; (got = syscall(SYS_read, fd, chunk, sizeof(chunk))) > 0;) {
         for (long i = 0; i < got; i++) {
-            line[used] = piece[i];
-            if (piece[i] != '\n') {
+            line[used] = chunk[i];
+            if (chunk[i] != '\n') {
                 used += used + 1 < sizeof(line);
                 continue;
             }
@@ -102,7 +102,7 @@ static bool is_exec_done(int timeout_ms)
     return poll(&(struct pollfd){.fd = 0, .events = POLLIN}, 1, timeout_ms) > 0;
 }
 
-static void cut_connections(const struct wiper *wiper)
+static void shut_down_connections(const struct wiper *wiper)
 {
     for (int fd = 3; fd < wiper->descriptors_max; fd++) {
         (void)shutdown(fd, SHUT_RDWR);
@@ -112,13 +112,13 @@ static void cut_connections(const struct wiper *wiper)
 /* True: execve is done. False: it is stuck, but no thread will run our code again. */
 static bool wait_for_threads(const struct wiper *wiper)
 {
-    for (int looks = 1; !is_exec_done(LOOK_MS); looks++) {
+    for (int polls = 1; !is_exec_done(POLL_MS); polls++) {
         if (syscall(SYS_tgkill, wiper->process, wiper->canary, 0) != 0) {
-            return is_exec_done(LOOK_MS);
+            return is_exec_done(POLL_MS);
         }
-        if (looks == LOOKS_TO_CUT) {
-            cut_connections(wiper);
-        } else if (looks == LOOKS_TO_KILL) {
+        if (polls == POLLS_TO_DISCONNECT) {
+            shut_down_connections(wiper);
+        } else if (polls == POLLS_TO_KILL) {
             kill(wiper->process, SIGKILL);
         }
     }
@@ -131,7 +131,7 @@ static int run_wiper(void *arg)
     close(wiper->pipe[1]);
     dup2(wiper->pipe[0], 0);
     if (!wait_for_threads(wiper)) {
-        cut_connections(wiper);
+        shut_down_connections(wiper);
     }
     closefrom(1);
     /* First what stays out of core dumps: keys and memtables. The rest has to wait for a stuck
@@ -191,9 +191,9 @@ void sr_wipe_and_exec(char *const argv[], char *const envp[], int exit_code)
     if (HAS_WIPER && !start_wiper(&wiper, stack + sizeof(stack))) {
         static const char warning[] = "level=error part=node msg=\"no process for the wiper: the "
                                       "old memory is freed, but not overwritten\"\n";
-        sr_log_last_words(warning, sizeof(warning) - 1);
+        sr_log_emergency(warning, sizeof(warning) - 1);
     }
     execve("/proc/self/exe", argv, envp);
-    sr_log_last_words(text, sizeof(text) - 1);
+    sr_log_emergency(text, sizeof(text) - 1);
     _exit(exit_code);
 }

@@ -17,7 +17,7 @@
 #include "node/snapshot/receiver_internal.h"
 
 /* How long a snapshot counts as wanted. The leader says so each second. */
-#define WANTED_MS    5000
+#define REQUEST_TTL_MS    5000
 #define PAUSE_MAX_MS 30000
 
 static uint64_t now_ms(void)
@@ -26,11 +26,11 @@ static uint64_t now_ms(void)
 }
 
 /* Block until a snapshot is wanted; 0: stop. */
-static uint64_t await_need(struct sr_snapshot_receiver *receiver)
+static uint64_t await_request(struct sr_snapshot_receiver *receiver)
 {
     uint64_t member = 0;
     pthread_mutex_lock(&receiver->mutex);
-    while (!atomic_load(&receiver->stop) && now_ms() >= receiver->wanted_until_ms) {
+    while (!atomic_load(&receiver->stop) && now_ms() >= receiver->requested_until_ms) {
         pthread_cond_wait(&receiver->changed, &receiver->mutex);
     }
     member = atomic_load(&receiver->stop) ? 0 : receiver->member;
@@ -45,7 +45,7 @@ static void *run_receiver(void *arg)
     unsigned pause = PAUSE_MS;
     uint64_t member = 0;
     sr_background_thread();
-    while ((member = await_need(receiver)) != 0) {
+    while ((member = await_request(receiver)) != 0) {
         struct sr_err err = {0};
         uint64_t before = sr_counter_read(&receiver->metrics.received_bytes);
         int status = sr_snapshot_receiver_attempt(receiver, member, &err);
@@ -60,8 +60,8 @@ static void *run_receiver(void *arg)
             sr_log(SR_LOG_WARN, "image", "not received, trying again",
                    "member=%016" PRIx64 " reason=\"%s\"", member, err.text);
         }
-        bool has_moved = sr_counter_read(&receiver->metrics.received_bytes) != before;
-        pause = has_moved ? PAUSE_MS : pause * 2 < PAUSE_MAX_MS ? pause * 2 : PAUSE_MAX_MS;
+        bool made_progress = sr_counter_read(&receiver->metrics.received_bytes) != before;
+        pause = made_progress ? PAUSE_MS : pause * 2 < PAUSE_MAX_MS ? pause * 2 : PAUSE_MAX_MS;
         (void)sr_clock_sleep(pause, &receiver->stop);
     }
     return NULL;
@@ -78,9 +78,9 @@ sr_snapshot_receiver_start(const struct sr_snapshot_receiver_options *options)
     return receiver;
 }
 
-void sr_snapshot_receiver_halt(struct sr_snapshot_receiver *receiver)
+void sr_snapshot_receiver_stop(struct sr_snapshot_receiver *receiver)
 {
-    if (receiver == NULL || receiver->is_halted) {
+    if (receiver == NULL || receiver->is_stopped) {
         return;
     }
     pthread_mutex_lock(&receiver->mutex);
@@ -88,7 +88,7 @@ void sr_snapshot_receiver_halt(struct sr_snapshot_receiver *receiver)
     pthread_cond_signal(&receiver->changed);
     pthread_mutex_unlock(&receiver->mutex);
     pthread_join(receiver->thread, NULL);
-    receiver->is_halted = true;
+    receiver->is_stopped = true;
 }
 
 void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver)
@@ -96,17 +96,17 @@ void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver)
     if (receiver == NULL) {
         return;
     }
-    sr_snapshot_receiver_halt(receiver);
+    sr_snapshot_receiver_stop(receiver);
     pthread_mutex_destroy(&receiver->mutex);
     pthread_cond_destroy(&receiver->changed);
     sr_free(receiver);
 }
 
-void sr_snapshot_receiver_want(struct sr_snapshot_receiver *receiver, uint64_t member)
+void sr_snapshot_receiver_request(struct sr_snapshot_receiver *receiver, uint64_t member)
 {
     pthread_mutex_lock(&receiver->mutex);
     receiver->member = member;
-    receiver->wanted_until_ms = now_ms() + WANTED_MS;
+    receiver->requested_until_ms = now_ms() + REQUEST_TTL_MS;
     pthread_cond_signal(&receiver->changed);
     pthread_mutex_unlock(&receiver->mutex);
 }

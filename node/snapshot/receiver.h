@@ -64,14 +64,14 @@ struct sr_snapshot_receiver_metrics {
 struct sr_snapshot_receiver *
 sr_snapshot_receiver_start(const struct sr_snapshot_receiver_options *options);
 /* End the receiver's thread. This blocks until the current chunk is done, or until a whole snapshot
- * has been read back. Later calls of sr_snapshot_receiver_want do nothing. NULL is fine, as below.
+ * has been read back. Later calls of sr_snapshot_receiver_request do nothing. NULL is fine, as below.
  */
-void sr_snapshot_receiver_halt(struct sr_snapshot_receiver *receiver);
+void sr_snapshot_receiver_stop(struct sr_snapshot_receiver *receiver);
 void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver); /* halts it first */
 
 /* The leader, @member, says that we need a snapshot. Call this again for as long as it says so. A
  * few seconds after the last call, the receiver begins no new attempt. Any thread, also a loop. */
-void sr_snapshot_receiver_want(struct sr_snapshot_receiver *receiver, uint64_t member);
+void sr_snapshot_receiver_request(struct sr_snapshot_receiver *receiver, uint64_t member);
 
 const struct sr_snapshot_receiver_metrics *
 sr_snapshot_receiver_metrics(const struct sr_snapshot_receiver *receiver);

@@ -14,7 +14,7 @@
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
 
-#define LOG_EVERY_NS ((uint64_t)10 * 1000 * 1000 * 1000)
+#define LOG_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 
 struct attempt {
     struct sr_snapshot_receiver *receiver;
@@ -48,7 +48,7 @@ static int open_writer(struct attempt *attempt, struct sr_err *err)
 }
 
 /* What is staged cannot be continued. */
-static int start_over(struct attempt *attempt, struct sr_err *err)
+static int restart_staging(struct attempt *attempt, struct sr_err *err)
 {
     sr_snapshot_writer_close(attempt->writer);
     attempt->writer = NULL;
@@ -64,7 +64,7 @@ static int stage(struct attempt *attempt, struct sr_err *err)
         return status;
     }
     sr_log(SR_LOG_WARN, "image", "what was staged is thrown away", "reason=\"%s\"", err->text);
-    return start_over(attempt, err);
+    return restart_staging(attempt, err);
 }
 
 static int connect_to(struct attempt *attempt, struct sr_err *err)
@@ -89,7 +89,7 @@ static int connect_to(struct attempt *attempt, struct sr_err *err)
     return sr_bulk_connect(&bulk, &attempt->bulk, err);
 }
 
-static int ask_for_snapshot(struct attempt *attempt, const struct sr_snapshot_position *position,
+static int request_snapshot(struct attempt *attempt, const struct sr_snapshot_position *position,
                             struct sr_err *err)
 {
     uint8_t packed[SR_SNAPSHOT_POSITION_BYTES];
@@ -125,13 +125,13 @@ static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kin
                             (int)envelope->message_case, (int)kind);
 }
 
-static void show(struct attempt *attempt)
+static void report_progress(struct attempt *attempt)
 {
     struct sr_snapshot_receiver_metrics *metrics = &attempt->receiver->metrics;
     sr_gauge_set(&metrics->progress_bytes, (int64_t)attempt->bytes);
     sr_gauge_set(&metrics->size_bytes, (int64_t)attempt->total);
     uint64_t now_ns = sr_clock_monotonic_ns();
-    if (now_ns - attempt->logged_ns >= LOG_EVERY_NS) {
+    if (now_ns - attempt->logged_ns >= LOG_INTERVAL_NS) {
         attempt->logged_ns = now_ns;
         sr_log(SR_LOG_INFO, "image", "receiving",
                "member=%016" PRIx64 " received_bytes=%" PRIu64 " bytes=%" PRIu64, attempt->member,
@@ -144,7 +144,7 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
     struct sr_snapshot_position position;
     struct sr_frame frame;
     sr_snapshot_writer_position(attempt->writer, &position);
-    int status = ask_for_snapshot(attempt, &position, err);
+    int status = request_snapshot(attempt, &position, err);
     if (status == SR_OK) {
         status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN, &frame, err);
     }
@@ -160,11 +160,11 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
            " bytes=%" PRIu64 " at=%" PRIu64,
            attempt->member, begin->index, begin->term, begin->revision, begin->bytes,
            attempt->bytes);
-    show(attempt);
-    return begin->resumed || position.chunk == 0 ? SR_OK : start_over(attempt, err);
+    report_progress(attempt);
+    return begin->resumed || position.chunk == 0 ? SR_OK : restart_staging(attempt, err);
 }
 
-static int take_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *err)
+static int receive_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *err)
 {
     struct sr_frame frame;
     int status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK, &frame, err);
@@ -183,20 +183,20 @@ static int take_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *er
     if (status == SR_OK) {
         attempt->bytes += frame.payload.size;
         sr_count(&attempt->receiver->metrics.received_bytes, frame.payload.size);
-        show(attempt);
+        report_progress(attempt);
         *ret_last = chunk.last;
     }
     return status;
 }
 
 /* Whether the log has brought us further by now. Then the snapshot would be a step back. */
-static bool is_overtaken(const struct attempt *attempt)
+static bool is_obsolete(const struct attempt *attempt)
 {
     return attempt->index != 0 &&
            attempt->index <= sr_store_applied_index(attempt->receiver->options.store);
 }
 
-static int give_up(struct attempt *attempt, struct sr_err *err)
+static int abort_attempt(struct attempt *attempt, struct sr_err *err)
 {
     sr_log(SR_LOG_INFO, "image", "not needed any more", "index=%" PRIu64, attempt->index);
     return sr_err_set(err, SR_CLOSED, "the image is not needed any more");
@@ -215,8 +215,8 @@ static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    if (is_overtaken(attempt)) {
-        return give_up(attempt, err);
+    if (is_obsolete(attempt)) {
+        return abort_attempt(attempt, err);
     }
     sr_snapshot_writer_close(attempt->writer);
     attempt->writer = NULL;
@@ -225,7 +225,7 @@ static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
 
 /* Whether an earlier run has staged everything, but ended before it had read it back. If the
  * snapshot is not ahead of us any more, throw it away. */
-static int look_for_all(struct attempt *attempt, bool *ret_all, struct sr_err *err)
+static int check_fully_staged(struct attempt *attempt, bool *ret_all, struct sr_err *err)
 {
     uint64_t index = 0;
     struct sr_snapshot_position position;
@@ -233,7 +233,7 @@ static int look_for_all(struct attempt *attempt, bool *ret_all, struct sr_err *e
     attempt->index = index;
     if (*ret_all && index <= sr_store_applied_index(attempt->receiver->options.store)) {
         *ret_all = false;
-        return start_over(attempt, err);
+        return restart_staging(attempt, err);
     }
     sr_snapshot_writer_position(attempt->writer, &position);
     attempt->bytes = position.bytes;
@@ -249,7 +249,7 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
     bool last = false;
     bool all = false;
     if (status == SR_OK) {
-        status = look_for_all(attempt, &all, err);
+        status = check_fully_staged(attempt, &all, err);
     }
     if (status == SR_OK && all) {
         return finish_snapshot(attempt, err);
@@ -261,7 +261,7 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
         status = begin_snapshot(attempt, err);
     }
     while (status == SR_OK && !last) {
-        status = is_overtaken(attempt) ? give_up(attempt, err) : take_chunk(attempt, &last, err);
+        status = is_obsolete(attempt) ? abort_attempt(attempt, err) : receive_chunk(attempt, &last, err);
     }
     return status == SR_OK ? finish_snapshot(attempt, err) : status;
 }
@@ -281,7 +281,7 @@ int sr_snapshot_receiver_attempt(struct sr_snapshot_receiver *receiver, uint64_t
     int status = fetch_snapshot(&attempt, err);
     sr_bulk_close(attempt.bulk);
     sr_snapshot_writer_close(attempt.writer);
-    if (is_staging_corrupt(status) || (status == SR_CLOSED && is_overtaken(&attempt))) {
+    if (is_staging_corrupt(status) || (status == SR_CLOSED && is_obsolete(&attempt))) {
         (void)receiver->options.discard(receiver->options.arg, NULL);
     }
     sr_gauge_set(&receiver->metrics.receiving, 0);

@@ -19,9 +19,9 @@ struct sr_snapshot_receiver {
     pthread_cond_t changed;
     pthread_t thread;
     uint64_t member; /* whom to ask; the mutex guards this and the next */
-    uint64_t wanted_until_ms;
+    uint64_t requested_until_ms;
     atomic_bool stop;
-    bool is_halted;
+    bool is_stopped;
 };
 
 /* ---- receiver_attempt.c ---- */

@@ -17,9 +17,9 @@
 #include "node/snapshot/sender_slots.h"
 
 #define KEEP_MS       60000
-#define SLICE_MS      100
-#define LOG_EVERY_NS  ((uint64_t)10 * 1000 * 1000 * 1000)
-#define AGAIN_MAX     600 /* how often to try a reader that hits a limit, a slice apart */
+#define POLL_MS      100
+#define LOG_INTERVAL_NS  ((uint64_t)10 * 1000 * 1000 * 1000)
+#define RETRIES_MAX     600 /* how often to try a reader that hits a limit, a slice apart */
 #define REASON_BYTES 256
 
 struct sr_snapshot_sender {
@@ -37,7 +37,7 @@ struct transfer {
     struct sr_sender_slot *slot;
     uint64_t member;
     uint64_t logged_ns;
-    bool is_lost; /* the connection: the receiver may come back for the rest */
+    bool is_disconnected; /* the connection: the receiver may come back for the rest */
 };
 
 static int reject_transfer(struct transfer *transfer, int status, struct sr_err *err)
@@ -128,9 +128,9 @@ static bool wait_for_rate(struct transfer *transfer, size_t bytes)
     uint64_t left_ms =
         sr_rate_take(&transfer->sender->rate, bytes, sr_clock_monotonic_ns()) / 1000000;
     while (left_ms > 0 && !sr_bulk_is_stopped(transfer->bulk)) {
-        uint64_t nap_ms = left_ms < SLICE_MS ? left_ms : SLICE_MS;
-        (void)sr_clock_sleep(nap_ms, NULL);
-        left_ms -= nap_ms;
+        uint64_t sleep_ms = left_ms < POLL_MS ? left_ms : POLL_MS;
+        (void)sr_clock_sleep(sleep_ms, NULL);
+        left_ms -= sleep_ms;
     }
     return !sr_bulk_is_stopped(transfer->bulk);
 }
@@ -138,11 +138,11 @@ static bool wait_for_rate(struct transfer *transfer, size_t bytes)
 static int next_chunk(struct transfer *transfer, struct sr_snapshot_chunk *ret, struct sr_err *err)
 {
     int status = sr_snapshot_reader_next(transfer->slot->reader, ret, err);
-    for (int i = 0; status == SR_LIMIT && i < AGAIN_MAX; i++) {
+    for (int i = 0; status == SR_LIMIT && i < RETRIES_MAX; i++) {
         if (sr_bulk_is_stopped(transfer->bulk)) {
             return sr_err_set(err, SR_CLOSED, "the node is stopping");
         }
-        (void)sr_clock_sleep(SLICE_MS, NULL);
+        (void)sr_clock_sleep(POLL_MS, NULL);
         status = sr_snapshot_reader_next(transfer->slot->reader, ret, err);
     }
     return status;
@@ -151,8 +151,8 @@ static int next_chunk(struct transfer *transfer, struct sr_snapshot_chunk *ret, 
 /* Count a chunk that was sent. SR_NETWORK: the member has come back on another connection. */
 static int account(struct transfer *transfer, size_t bytes, struct sr_err *err)
 {
-    transfer->is_lost = sr_sender_slot_sent(&transfer->sender->slots, transfer->slot, bytes);
-    return transfer->is_lost
+    transfer->is_disconnected = sr_sender_slot_sent(&transfer->sender->slots, transfer->slot, bytes);
+    return transfer->is_disconnected
                ? sr_err_set(err, SR_NETWORK, "the member goes on on another connection")
                : SR_OK;
 }
@@ -173,7 +173,7 @@ static int send_chunk(struct transfer *transfer, struct sr_snapshot_chunk *chunk
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
     }
     int status = sr_bulk_send(transfer->bulk, &envelope, chunk->data, err);
-    transfer->is_lost = status != SR_OK && status != SR_CLOSED;
+    transfer->is_disconnected = status != SR_OK && status != SR_CLOSED;
     if (status == SR_OK) {
         sr_count(&sender->metrics.sent_bytes, chunk->data.size);
         status = account(transfer, chunk->data.size, err);
@@ -184,7 +184,7 @@ static int send_chunk(struct transfer *transfer, struct sr_snapshot_chunk *chunk
 static void log_progress(struct transfer *transfer)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    if (now_ns - transfer->logged_ns >= LOG_EVERY_NS) {
+    if (now_ns - transfer->logged_ns >= LOG_INTERVAL_NS) {
         transfer->logged_ns = now_ns;
         sr_log(SR_LOG_INFO, "image", "sending",
                "member=%016" PRIx64 " sent_bytes=%" PRIu64 " bytes=%" PRIu64, transfer->member,
@@ -222,7 +222,7 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    transfer->slot = sr_sender_slot_take(&transfer->sender->slots, transfer->member, &position);
+    transfer->slot = sr_sender_slot_acquire(&transfer->sender->slots, transfer->member, &position);
     if (transfer->slot == NULL) {
         sr_err_set(err, SR_LIMIT, "as many images are being sent as may be, try later");
         return reject_transfer(transfer, SR_LIMIT, err);
@@ -237,7 +237,7 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
         return reject_transfer(transfer, status, err);
     }
     status = send_begin(transfer, resumed, err);
-    transfer->is_lost = status != SR_OK && status != SR_CLOSED;
+    transfer->is_disconnected = status != SR_OK && status != SR_CLOSED;
     return status == SR_OK ? send_all(transfer, err) : status;
 }
 
@@ -257,10 +257,10 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
     } else {
         sr_count(&sender->metrics.failures, 1);
         sr_log(SR_LOG_WARN, "image", "not sent", "member=%016" PRIx64 " kept=%d reason=\"%s\"",
-               member, transfer.is_lost, err.text);
+               member, transfer.is_disconnected, err.text);
     }
     if (transfer.slot != NULL) {
-        sr_sender_slot_return(&sender->slots, transfer.slot, transfer.is_lost || status == SR_OK);
+        sr_sender_slot_release(&sender->slots, transfer.slot, transfer.is_disconnected || status == SR_OK);
     }
     report(&transfer, 0, 0);
     sr_gauge_add(&sender->metrics.sending, -1);

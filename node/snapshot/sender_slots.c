@@ -79,7 +79,7 @@ static struct sr_sender_slot *reclaim(struct sr_sender_slots *slots, uint64_t me
     return slot == NULL || slot->is_used ? NULL : slot;
 }
 
-struct sr_sender_slot *sr_sender_slot_take(struct sr_sender_slots *slots, uint64_t member,
+struct sr_sender_slot *sr_sender_slot_acquire(struct sr_sender_slots *slots, uint64_t member,
                                            const struct sr_snapshot_position *position)
 {
     pthread_mutex_lock(&slots->mutex);
@@ -99,21 +99,21 @@ struct sr_sender_slot *sr_sender_slot_take(struct sr_sender_slots *slots, uint64
     return slot;
 }
 
-void sr_sender_slot_return(struct sr_sender_slots *slots, struct sr_sender_slot *slot, bool keep)
+void sr_sender_slot_release(struct sr_sender_slots *slots, struct sr_sender_slot *slot, bool keep)
 {
-    struct sr_snapshot_reader *over = NULL;
+    struct sr_snapshot_reader *expired = NULL;
     pthread_mutex_lock(&slots->mutex);
     sr_check(slot->is_used);
     slot->is_used = false;
     slot->is_claimed = false;
     slot->expires_ms = now_ms() + slots->keep_ms;
     if (!keep) {
-        over = slot->reader;
+        expired = slot->reader;
         *slot = (struct sr_sender_slot){0};
     }
     pthread_cond_broadcast(&slots->changed);
     pthread_mutex_unlock(&slots->mutex);
-    sr_snapshot_reader_close(over);
+    sr_snapshot_reader_close(expired);
 }
 
 /* Others look at the reader, too, to see which slots are free. */
@@ -155,7 +155,7 @@ static void sweep(struct sr_sender_slots *slots)
     }
 }
 
-static void *keep_house(void *arg)
+static void *run_sweeper(void *arg)
 {
     struct sr_sender_slots *slots = arg;
     pthread_mutex_lock(&slots->mutex);
@@ -177,7 +177,7 @@ void sr_sender_slots_start(struct sr_sender_slots *slots, unsigned keep_ms)
     sr_check(pthread_cond_init(&slots->changed, &attributes) == 0);
     pthread_condattr_destroy(&attributes);
     sr_check(pthread_mutex_init(&slots->mutex, NULL) == 0);
-    sr_check(pthread_create(&slots->thread, NULL, keep_house, slots) == 0);
+    sr_check(pthread_create(&slots->thread, NULL, run_sweeper, slots) == 0);
 }
 
 void sr_sender_slots_stop(struct sr_sender_slots *slots)

@@ -102,7 +102,7 @@ void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consen
 void sr_snapshots_stop_fetching(struct sr_snapshots *snapshots)
 {
     if (snapshots != NULL) {
-        sr_snapshot_receiver_halt(atomic_load(&snapshots->receiver));
+        sr_snapshot_receiver_stop(atomic_load(&snapshots->receiver));
     }
 }
 
@@ -123,11 +123,11 @@ void sr_snapshots_serve(struct sr_snapshots *snapshots, struct sr_bulk *bulk, ui
     sr_snapshot_sender_serve(snapshots->sender, bulk, member);
 }
 
-void sr_snapshots_want(struct sr_snapshots *snapshots, uint64_t member)
+void sr_snapshots_request(struct sr_snapshots *snapshots, uint64_t member)
 {
     struct sr_snapshot_receiver *receiver = atomic_load(&snapshots->receiver);
     if (receiver != NULL) {
-        sr_snapshot_receiver_want(receiver, member);
+        sr_snapshot_receiver_request(receiver, member);
     }
 }
 

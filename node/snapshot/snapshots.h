@@ -38,7 +38,7 @@ void sr_snapshots_free(struct sr_snapshots *snapshots);
 void sr_snapshots_serve(struct sr_snapshots *snapshots, struct sr_bulk *bulk, uint64_t member);
 /* The leader, @member, says that we need a snapshot. Call it on the consensus loop, from
  * on_snapshot_needed. */
-void sr_snapshots_want(struct sr_snapshots *snapshots, uint64_t member);
+void sr_snapshots_request(struct sr_snapshots *snapshots, uint64_t member);
 
 const struct sr_snapshot_sender_metrics *
 sr_snapshots_sender_metrics(const struct sr_snapshots *snapshots);

@@ -87,8 +87,8 @@ bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audi
     append_difference(out, &builder->revision, entry->revision);
     for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
         struct sr_bytes field = entry->fields[i];
-        size_t most = i == SR_AUDIT_KEYS ? SR_AUDIT_KEYS_BYTES_MAX : SR_AUDIT_FIELD_BYTES_MAX;
-        field.size = field.size < most ? field.size : most;
+        size_t max = i == SR_AUDIT_KEYS ? SR_AUDIT_KEYS_BYTES_MAX : SR_AUDIT_FIELD_BYTES_MAX;
+        field.size = field.size < max ? field.size : max;
         if (!sr_bytes_equal(
                 field, (struct sr_bytes){out->data + builder->fields[i].at, builder->fields[i].size})) {
             out->data[mask_at] |= (uint8_t)(1u << i);
@@ -153,12 +153,12 @@ bool sr_audit_block_read(struct sr_reader *reader, struct sr_audit_block *ret)
     return sr_audit_block_open(sr_read_bytes(reader, sr_read_u32(reader)), ret);
 }
 
-int sr_audit_fault(struct sr_err *err, uint64_t number, const char *what)
+int sr_audit_corrupt(struct sr_err *err, uint64_t number, const char *what)
 {
     return sr_err_set(err, SR_CORRUPT, "at entry %" PRIu64 ": %s", number, what);
 }
 
-int sr_audit_follow(struct sr_audit_link *link, const struct sr_audit_block *block,
+int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_block *block,
                     struct sr_err *err)
 {
     uint8_t hash[SR_AUDIT_HASH_BYTES];
@@ -201,7 +201,7 @@ int sr_audit_block_each(const struct sr_audit_block *block, sr_audit_each *each,
             }
         }
         if (reader.failed || (entry.number == block->end.number && sr_reader_left(&reader) > 0)) {
-            return sr_audit_fault(err, entry.number, "edited: it is malformed");
+            return sr_audit_corrupt(err, entry.number, "edited: it is malformed");
         }
         each(arg, &entry);
     }

@@ -103,11 +103,11 @@ bool sr_audit_block_open(struct sr_bytes bytes, struct sr_audit_block *ret);
 bool sr_audit_block_read(struct sr_reader *reader, struct sr_audit_block *ret);
 
 /* Move @link over @block. SR_CORRUPT, with kind and place: the block does not follow it. */
-int sr_audit_follow(struct sr_audit_link *link, const struct sr_audit_block *block,
+int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_block *block,
                     struct sr_err *err);
 
 /* Set @err to SR_CORRUPT, "at entry @number: @what". */
-int sr_audit_fault(struct sr_err *err, uint64_t number, const char *what);
+int sr_audit_corrupt(struct sr_err *err, uint64_t number, const char *what);
 
 typedef void sr_audit_each(void *arg, const struct sr_audit_entry *entry);
 

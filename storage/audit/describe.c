@@ -125,14 +125,14 @@ static const void *member(const ProtobufCMessage *message, unsigned offset)
     return (const char *)message + offset;
 }
 
-static bool is_choice(const ProtobufCFieldDescriptor *field)
+static bool is_oneof(const ProtobufCFieldDescriptor *field)
 {
     return (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
 }
 
-static bool is_chosen(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
+static bool is_oneof_set(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
-    return is_choice(field) &&
+    return is_oneof(field) &&
            *(const uint32_t *)member(message, field->quantifier_offset) == field->id;
 }
 
@@ -168,7 +168,7 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
     for (unsigned i = 0; i < request->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &request->descriptor->fields[i];
         const void *values = member(request, field->offset);
-        size_t count = !is_choice(field) || is_chosen(request, field);
+        size_t count = !is_oneof(field) || is_oneof_set(request, field);
         if (field->label == PROTOBUF_C_LABEL_REPEATED) {
             count = *(const size_t *)member(request, field->quantifier_offset);
             values = *(const void *const *)values;
@@ -184,7 +184,7 @@ const ProtobufCMessage *sr_audit_describe_choice(struct sr_audit_description *de
 {
     for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
-        if (is_chosen(message, field)) {
+        if (is_oneof_set(message, field)) {
             sr_buf_append(&description->operation, ".", description->operation.size > 0);
             sr_buf_append(&description->operation, field->name, strlen(field->name));
             return field->type == PROTOBUF_C_TYPE_MESSAGE

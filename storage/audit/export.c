@@ -9,16 +9,16 @@
 
 #include "base/list.h"
 
-int sr_audit_export_write(FILE *file, struct sr_bytes piece, struct sr_err *err)
+int sr_audit_export_write(FILE *file, struct sr_bytes chunk, struct sr_err *err)
 {
     uint8_t size[4];
-    sr_put_u32(size, (uint32_t)piece.size);
-    return fwrite(size, sizeof(size), 1, file) == 1 && fwrite(piece.data, piece.size, 1, file) == 1
+    sr_put_u32(size, (uint32_t)chunk.size);
+    return fwrite(size, sizeof(size), 1, file) == 1 && fwrite(chunk.data, chunk.size, 1, file) == 1
                ? SR_OK
                : sr_err_errno(err, SR_IO, errno, "write the export");
 }
 
-static int read_piece(struct sr_audit_export *export, struct sr_bytes *ret, struct sr_err *err)
+static int read_chunk(struct sr_audit_export *export, struct sr_bytes *ret, struct sr_err *err)
 {
     uint8_t packed[4];
     if (fread(packed, sizeof(packed), 1, export->file) == 1) {
@@ -26,9 +26,9 @@ static int read_piece(struct sr_audit_export *export, struct sr_bytes *ret, stru
         if (size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX) {
             return sr_err_set(err, SR_CORRUPT, "edited: a piece of %zu bytes", size);
         }
-        sr_buf_clear(&export->piece);
-        if (fread(sr_buf_extend(&export->piece, size), size, 1, export->file) == 1) {
-            *ret = (struct sr_bytes){export->piece.data, size};
+        sr_buf_clear(&export->chunk);
+        if (fread(sr_buf_extend(&export->chunk, size), size, 1, export->file) == 1) {
+            *ret = (struct sr_bytes){export->chunk.data, size};
             return SR_OK;
         }
     }
@@ -39,18 +39,18 @@ static int read_piece(struct sr_audit_export *export, struct sr_bytes *ret, stru
 static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
 {
     struct sr_audit_export *export = sr_container(copy, struct sr_audit_export, copy);
-    struct sr_bytes piece = export->first;
+    struct sr_bytes chunk = export->first;
     uint64_t number = copy->at.number + 1;
     export->first.size = 0;
-    if (piece.size == 0 && read_piece(export, &piece, err) != SR_OK) {
+    if (chunk.size == 0 && read_chunk(export, &chunk, err) != SR_OK) {
         return sr_err_prefix(err, "at entry %" PRIu64, number);
     }
-    if (!sr_audit_block_open(piece, ret)) {
-        return sr_audit_fault(err, number, "edited: there is no block");
+    if (!sr_audit_block_open(chunk, ret)) {
+        return sr_audit_corrupt(err, number, "edited: there is no block");
     }
-    if (ret->first == number && sr_audit_link_equal(&ret->end, &copy->proof.head) &&
+    if (ret->first == number && sr_audit_link_equal(&ret->end, &copy->checkpoint.head) &&
         fgetc(export->file) != EOF) {
-        return sr_audit_fault(err, ret->end.number + 1,
+        return sr_audit_corrupt(err, ret->end.number + 1,
                               "replayed: the file goes on behind its head");
     }
     return SR_OK;
@@ -59,15 +59,15 @@ static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, st
 /* The first block shows whether the file includes the moved entries. */
 static int find_start(struct sr_audit_export *export, struct sr_err *err)
 {
-    struct sr_audit_proof *proof = &export->copy.proof;
+    struct sr_audit_checkpoint *checkpoint = &export->copy.checkpoint;
     struct sr_audit_block block;
-    if (!sr_audit_proof_lacks_moved(proof)) {
+    if (!sr_audit_proof_lacks_moved(checkpoint)) {
         return SR_OK;
     }
-    int status = read_piece(export, &export->first, err);
+    int status = read_chunk(export, &export->first, err);
     if (status == SR_OK && sr_audit_block_open(export->first, &block) &&
-        block.first <= proof->mark.base.number) {
-        proof->mark = proof->expiry;
+        block.first <= checkpoint->prune_record.base.number) {
+        checkpoint->prune_record = checkpoint->expiry;
     }
     return status;
 }
@@ -75,12 +75,12 @@ static int find_start(struct sr_audit_export *export, struct sr_err *err)
 int sr_audit_export_open(FILE *file, const char *name, struct sr_audit_export *ret,
                          struct sr_err *err)
 {
-    struct sr_bytes piece = {0};
+    struct sr_bytes chunk = {0};
     *ret = (struct sr_audit_export){.copy = {.name = name, .next = next_block}, .file = file};
-    if (read_piece(ret, &piece, err) != SR_OK) {
+    if (read_chunk(ret, &chunk, err) != SR_OK) {
         return sr_err_prefix(err, "%s: in the proof", name);
     }
-    return sr_audit_proof_open(piece, &ret->copy.proof, err) == SR_OK &&
+    return sr_audit_checkpoint_open(chunk, &ret->copy.checkpoint, err) == SR_OK &&
                    find_start(ret, err) == SR_OK
                ? SR_OK
                : sr_err_prefix(err, "%s", name);
@@ -91,6 +91,6 @@ void sr_audit_export_close(struct sr_audit_export *export)
     if (export->file != NULL) {
         (void)fclose(export->file);
     }
-    sr_audit_proof_close(&export->copy.proof);
-    sr_buf_wipe(&export->piece);
+    sr_audit_checkpoint_close(&export->copy.checkpoint);
+    sr_buf_wipe(&export->chunk);
 }

@@ -11,13 +11,13 @@
 #include "storage/audit/verify.h"
 
 /* Write the proof, or a block. SR_IO, SR_NO_SPACE. */
-int sr_audit_export_write(FILE *file, struct sr_bytes piece, struct sr_err *err);
+int sr_audit_export_write(FILE *file, struct sr_bytes chunk, struct sr_err *err);
 
 struct sr_audit_export {
     struct sr_audit_copy copy;
     FILE *file;
-    struct sr_buf piece;
-    struct sr_bytes first; /* in @piece: the first block, if it was read ahead */
+    struct sr_buf chunk;
+    struct sr_bytes first; /* in @chunk: the first block, if it was read ahead */
 };
 
 /* Read the proof of @file, which is taken over. @name is borrowed. Close @ret, also after

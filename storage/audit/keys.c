@@ -8,7 +8,7 @@
 
 #include "proto/limits.h"
 
-static const struct sr_bytes alone = {0};
+static const struct sr_bytes single_key = {0};
 static const struct sr_bytes no_end = {(const uint8_t *)"", 1};
 
 static struct sr_bytes bytes_of(ProtobufCBinaryData data)
@@ -70,15 +70,15 @@ static void add_branch(struct sr_buf *keys, Etcdserverpb__RequestOp *const *ops,
 void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *txn,
                           struct sr_reader *path)
 {
-    bool held = path != NULL && sr_read_u8(path) != 0;
+    bool succeeded = path != NULL && sr_read_u8(path) != 0;
     for (size_t i = 0; i < txn->n_compare; i++) {
         sr_audit_keys_add(keys, SR_AUDIT_COMPARE, bytes_of(txn->compare[i]->key),
                           bytes_of(txn->compare[i]->range_end));
     }
-    if (held || path == NULL) {
+    if (succeeded || path == NULL) {
         add_branch(keys, txn->success, txn->n_success, path);
     }
-    if (!held) {
+    if (!succeeded) {
         add_branch(keys, txn->failure, txn->n_failure, path);
     }
 }
@@ -87,7 +87,7 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
 {
     if (request->descriptor == &etcdserverpb__put_request__descriptor) {
         const Etcdserverpb__PutRequest *put = (const void *)request;
-        add_write(keys, SR_AUDIT_PUT, put->prev_kv, bytes_of(put->key), alone);
+        add_write(keys, SR_AUDIT_PUT, put->prev_kv, bytes_of(put->key), single_key);
     } else if (request->descriptor == &etcdserverpb__range_request__descriptor) {
         const Etcdserverpb__RangeRequest *range = (const void *)request;
         sr_audit_keys_add(keys, SR_AUDIT_READ, bytes_of(range->key), bytes_of(range->range_end));
@@ -126,7 +126,7 @@ struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max)
     return sr_read_bytes(reader, size);
 }
 
-bool sr_audit_keys_shorten(struct sr_buf *keys, size_t bytes_max)
+bool sr_audit_keys_truncate(struct sr_buf *keys, size_t bytes_max)
 {
     struct sr_reader reader = sr_reader_of(keys->data, keys->size);
     struct sr_audit_key key;
@@ -137,9 +137,9 @@ bool sr_audit_keys_shorten(struct sr_buf *keys, size_t bytes_max)
     reader = sr_reader_of(keys->data, keys->size);
     if (keys->size > bytes_max && sr_audit_keys_next(&reader, &key)) {
         struct sr_buf first = {0};
-        size_t most = bytes_max / 2 - 8;
-        key.begin.size = key.begin.size < most ? key.begin.size : most;
-        key.end.size = key.end.size < most ? key.end.size : most;
+        size_t max = bytes_max / 2 - 8;
+        key.begin.size = key.begin.size < max ? key.begin.size : max;
+        key.end.size = key.end.size < max ? key.end.size : max;
         sr_audit_keys_add(&first, key.use, key.begin, key.end);
         sr_buf_wipe(keys);
         *keys = first;
@@ -147,7 +147,7 @@ bool sr_audit_keys_shorten(struct sr_buf *keys, size_t bytes_max)
     return true;
 }
 
-bool sr_audit_keys_touch(struct sr_bytes keys, struct sr_bytes wanted, bool is_prefix)
+bool sr_audit_keys_match(struct sr_bytes keys, struct sr_bytes wanted, bool is_prefix)
 {
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
     struct sr_audit_key key;

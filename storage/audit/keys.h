@@ -47,9 +47,9 @@ struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max);
 
 /* Keep as many as @bytes_max can hold, which is 1024 or more. If the first is too long, keep its
  * beginning. Returns whether anything was dropped. */
-bool sr_audit_keys_shorten(struct sr_buf *keys, size_t bytes_max);
+bool sr_audit_keys_truncate(struct sr_buf *keys, size_t bytes_max);
 
 /* Whether one of @keys includes @wanted, or with @is_prefix any key that begins with it. */
-bool sr_audit_keys_touch(struct sr_bytes keys, struct sr_bytes wanted, bool is_prefix);
+bool sr_audit_keys_match(struct sr_bytes keys, struct sr_bytes wanted, bool is_prefix);
 
 #endif

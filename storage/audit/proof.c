@@ -14,9 +14,9 @@
 #include "storage/keys/signed.h"
 #include "storage/keys/succession.h"
 
-#define MARK_LABEL  "strongroom audit mark"
-#define PROOF_LABEL "strongroom audit proof"
-#define MARK_BYTES  (8 + SR_AUDIT_HASH_BYTES)
+#define PRUNE_RECORD_LABEL  "strongroom audit mark"
+#define CHECKPOINT_LABEL "strongroom audit proof"
+#define PRUNE_RECORD_BYTES  (8 + SR_AUDIT_HASH_BYTES)
 
 const char *sr_audit_link_text(const struct sr_audit_link *link, char out[SR_AUDIT_LINK_CHARS])
 {
@@ -37,24 +37,24 @@ bool sr_audit_link_parse(const char *text, struct sr_audit_link *ret)
            size == sizeof(ret->hash);
 }
 
-int sr_audit_mark_sign(const struct sr_audit_link *base, const uint8_t seed[SR_SIGNING_BYTES],
+int sr_audit_prune_record_sign(const struct sr_audit_link *base, const uint8_t seed[SR_SIGNING_BYTES],
                        struct sr_buf *out, struct sr_err *err)
 {
-    uint8_t payload[MARK_BYTES];
+    uint8_t payload[PRUNE_RECORD_BYTES];
     sr_put_u64(payload, base->number);
     memcpy(payload + 8, base->hash, SR_AUDIT_HASH_BYTES);
-    return sr_signed_pack(MARK_LABEL, seed, (struct sr_bytes){payload, sizeof(payload)}, out, err);
+    return sr_signed_pack(PRUNE_RECORD_LABEL, seed, (struct sr_bytes){payload, sizeof(payload)}, out, err);
 }
 
-int sr_audit_mark_open(ProtobufCBinaryData document, struct sr_audit_mark *ret, struct sr_err *err)
+int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_prune_record *ret, struct sr_err *err)
 {
     char link[SR_AUDIT_LINK_CHARS];
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     uint8_t *payload = NULL;
     size_t size = 0;
-    int status = sr_signed_open(MARK_LABEL, (struct sr_bytes){document.data, document.len},
+    int status = sr_signed_open(PRUNE_RECORD_LABEL, (struct sr_bytes){document.data, document.len},
                                 &payload, &size, ret->signer, err);
-    if (status == SR_OK && size != MARK_BYTES) {
+    if (status == SR_OK && size != PRUNE_RECORD_BYTES) {
         status = sr_err_set(err, SR_CORRUPT, "edited: a mark of %zu bytes", size);
     } else if (status == SR_OK) {
         ret->base.number = sr_get_u64(payload);
@@ -67,66 +67,66 @@ int sr_audit_mark_open(ProtobufCBinaryData document, struct sr_audit_mark *ret, 
     return status;
 }
 
-int sr_audit_proof_sign(const Strongroom__V1__AuditCheckpoint *said,
+int sr_audit_checkpoint_sign(const Strongroom__V1__AuditCheckpoint *message,
                         const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
                         struct sr_err *err)
 {
-    uint8_t *payload = sr_alloc(protobuf_c_message_get_packed_size(&said->base));
-    size_t size = protobuf_c_message_pack(&said->base, payload);
-    int status = sr_signed_pack(PROOF_LABEL, seed, (struct sr_bytes){payload, size}, out, err);
+    uint8_t *payload = sr_alloc(protobuf_c_message_get_packed_size(&message->base));
+    size_t size = protobuf_c_message_pack(&message->base, payload);
+    int status = sr_signed_pack(CHECKPOINT_LABEL, seed, (struct sr_bytes){payload, size}, out, err);
     sr_free(payload);
     return status;
 }
 
-static bool take_links(struct sr_audit_proof *proof)
+static bool parse_links(struct sr_audit_checkpoint *checkpoint)
 {
-    proof->head = proof->mark.base;
-    for (size_t i = 0; i < proof->said->n_links; i++) {
-        const Strongroom__V1__AuditLink *link = proof->said->links[i];
-        if (i == SR_AUDIT_LINKS_MAX || link->number <= proof->head.number ||
+    checkpoint->head = checkpoint->prune_record.base;
+    for (size_t i = 0; i < checkpoint->message->n_links; i++) {
+        const Strongroom__V1__AuditLink *link = checkpoint->message->links[i];
+        if (i == SR_AUDIT_LINKS_MAX || link->number <= checkpoint->head.number ||
             link->hash.len != SR_AUDIT_HASH_BYTES) {
             return false;
         }
-        proof->head.number = link->number;
-        memcpy(proof->head.hash, link->hash.data, SR_AUDIT_HASH_BYTES);
-        proof->links[i] = proof->head;
+        checkpoint->head.number = link->number;
+        memcpy(checkpoint->head.hash, link->hash.data, SR_AUDIT_HASH_BYTES);
+        checkpoint->links[i] = checkpoint->head;
     }
-    return proof->said->n_links > 0;
+    return checkpoint->message->n_links > 0;
 }
 
-int sr_audit_proof_open(struct sr_bytes document, struct sr_audit_proof *ret, struct sr_err *err)
+int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoint *ret, struct sr_err *err)
 {
     uint8_t *payload = NULL;
     size_t size = 0;
-    *ret = (struct sr_audit_proof){0};
-    int status = sr_signed_open(PROOF_LABEL, document, &payload, &size, ret->signer, err);
+    *ret = (struct sr_audit_checkpoint){0};
+    int status = sr_signed_open(CHECKPOINT_LABEL, document, &payload, &size, ret->signer, err);
     if (status == SR_OK) {
-        ret->said = strongroom__v1__audit_checkpoint__unpack(NULL, size, payload);
+        ret->message = strongroom__v1__audit_checkpoint__unpack(NULL, size, payload);
     }
     sr_free(payload);
-    if (ret->said != NULL && ret->said->prune_record.len > 0) {
-        status = sr_audit_mark_open(ret->said->prune_record, &ret->mark, err);
+    if (ret->message != NULL && ret->message->prune_record.len > 0) {
+        status = sr_audit_prune_record_open(ret->message->prune_record, &ret->prune_record, err);
     }
-    if (status == SR_OK && ret->said != NULL && ret->said->expiry_record.len > 0) {
-        status = sr_audit_mark_open(ret->said->expiry_record, &ret->expiry, err);
+    if (status == SR_OK && ret->message != NULL && ret->message->expiry_record.len > 0) {
+        status = sr_audit_prune_record_open(ret->message->expiry_record, &ret->expiry, err);
     }
-    if (status == SR_OK && (ret->said == NULL || !take_links(ret))) {
+    if (status == SR_OK && (ret->message == NULL || !parse_links(ret))) {
         status = sr_err_set(err, SR_CORRUPT, "edited: it is malformed");
     }
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "in the proof");
 }
 
-void sr_audit_proof_close(struct sr_audit_proof *proof)
+void sr_audit_checkpoint_close(struct sr_audit_checkpoint *checkpoint)
 {
-    strongroom__v1__audit_checkpoint__free_unpacked(proof->said, NULL);
-    proof->said = NULL;
+    strongroom__v1__audit_checkpoint__free_unpacked(checkpoint->message, NULL);
+    checkpoint->message = NULL;
 }
 
-bool sr_audit_proof_is_by(const struct sr_audit_proof *proof, const char *fingerprint)
+bool sr_audit_checkpoint_is_signed_by(const struct sr_audit_checkpoint *checkpoint, const char *fingerprint)
 {
-    const uint8_t *key = proof->signer;
-    for (size_t i = proof->said->n_retired_keys; !sr_fingerprint_matches(fingerprint, key); i--) {
-        const Strongroom__RetiredKey *retired = i > 0 ? proof->said->retired_keys[i - 1] : NULL;
+    const uint8_t *key = checkpoint->signer;
+    for (size_t i = checkpoint->message->n_retired_keys; !sr_fingerprint_matches(fingerprint, key); i--) {
+        const Strongroom__RetiredKey *retired = i > 0 ? checkpoint->message->retired_keys[i - 1] : NULL;
         if (retired == NULL || retired->public_key.len != SR_SIGNING_BYTES ||
             retired->signature.len != SR_SIGNATURE_BYTES ||
             !sr_rotation_chain_verify(retired->public_key.data, retired->signature.data, key)) {

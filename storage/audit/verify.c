@@ -14,30 +14,30 @@ static int by_number(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* @copy has reached or passed @link, which @whose vouches for. */
-static int meet(const struct sr_audit_copy *copy, const struct sr_audit_link *link,
-                uint64_t confirmed, const char *whose, struct sr_err *err)
+/* @copy has reached or passed @link, which @source vouches for. */
+static int check_link(const struct sr_audit_copy *copy, const struct sr_audit_link *link,
+                uint64_t confirmed, const char *source, struct sr_err *err)
 {
     if (!sr_audit_link_equal(&copy->at, link)) {
         return sr_err_set(err, SR_CORRUPT,
                           "at entry %" PRIu64 ": forked: up to there it is another chain than that "
                           "of %s; they agree up to entry %" PRIu64,
-                          link->number, whose, confirmed);
+                          link->number, source, confirmed);
     }
     return SR_OK;
 }
 
-static int meet_anchors(const struct sr_audit_check *check, struct sr_audit_copy *copy,
+static int check_anchors(const struct sr_audit_check *check, struct sr_audit_copy *copy,
                         struct sr_err *err)
 {
     for (; copy->anchor < check->anchor_count &&
            check->anchors[copy->anchor].link.number <= copy->at.number;
          copy->anchor++) {
         const struct sr_audit_link *link = &check->anchors[copy->anchor].link;
-        if (link->number < copy->proof.mark.base.number) {
+        if (link->number < copy->checkpoint.prune_record.base.number) {
             continue; /* pruned */
         }
-        if (meet(copy, link, copy->confirmed, "an anchor", err) != SR_OK) {
+        if (check_link(copy, link, copy->confirmed, "an anchor", err) != SR_OK) {
             return SR_CORRUPT;
         }
         copy->confirmed = link->number;
@@ -45,18 +45,18 @@ static int meet_anchors(const struct sr_audit_check *check, struct sr_audit_copy
     return SR_OK;
 }
 
-static int meet_proof(struct sr_audit_copy *copy, struct sr_err *err)
+static int check_checkpoint(struct sr_audit_copy *copy, struct sr_err *err)
 {
-    const struct sr_audit_link *link = &copy->proof.links[copy->link];
+    const struct sr_audit_link *link = &copy->checkpoint.links[copy->link];
     if (link->number > copy->at.number) {
         return SR_OK;
     }
-    uint64_t confirmed = copy->link > 0 ? link[-1].number : copy->proof.mark.base.number;
+    uint64_t confirmed = copy->link > 0 ? link[-1].number : copy->checkpoint.prune_record.base.number;
     copy->link++;
-    return meet(copy, link, confirmed, "its proof", err);
+    return check_link(copy, link, confirmed, "its proof", err);
 }
 
-static int meet_others(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
+static int check_other_copies(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
                        uint64_t first, struct sr_err *err)
 {
     for (size_t i = 0; i < check->copy_count; i++) {
@@ -75,9 +75,9 @@ static int meet_others(const struct sr_audit_check *check, const struct sr_audit
 static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct sr_audit_copy *copy = arg;
-    const char *operation = sr_audit_proof_lacks_moved(&copy->proof) ? "audit.move" : "audit.prune";
+    const char *operation = sr_audit_proof_lacks_moved(&copy->checkpoint) ? "audit.move" : "audit.prune";
     if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of(operation)) &&
-        sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL], sr_bytes_of(copy->proof.mark.detail))) {
+        sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL], sr_bytes_of(copy->checkpoint.prune_record.detail))) {
         copy->prune_entry = entry->number;
     }
 }
@@ -85,16 +85,16 @@ static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 static int check_ends(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
                       struct sr_err *err)
 {
-    if (copy->proof.mark.base.number > 0 && copy->prune_entry == 0) {
-        return sr_audit_fault(err, copy->proof.mark.base.number,
+    if (copy->checkpoint.prune_record.base.number > 0 && copy->prune_entry == 0) {
+        return sr_audit_corrupt(err, copy->checkpoint.prune_record.base.number,
                               "deleted: the log begins after it, and has no entry for its pruning");
     }
-    if (copy->anchor > 0 && copy->confirmed <= copy->proof.mark.base.number) {
-        return sr_audit_fault(err, copy->proof.mark.base.number + 1,
+    if (copy->anchor > 0 && copy->confirmed <= copy->checkpoint.prune_record.base.number) {
+        return sr_audit_corrupt(err, copy->checkpoint.prune_record.base.number + 1,
                               "unanchored: it begins there, and no anchor confirms any of it");
     }
     for (size_t i = copy->anchor; i < check->anchor_count; i++) {
-        if (check->anchors[i].time_ms < copy->proof.said->time_ms ||
+        if (check->anchors[i].time_ms < copy->checkpoint.message->time_ms ||
             check->anchors[i].time_ms == 0 || copy->is_current) {
             return sr_err_set(err, SR_CORRUPT,
                               "at entry %" PRIu64
@@ -108,27 +108,27 @@ static int check_ends(const struct sr_audit_check *check, const struct sr_audit_
 static int step(const struct sr_audit_check *check, struct sr_audit_copy *copy, struct sr_err *err)
 {
     struct sr_audit_block block;
-    int status = meet_anchors(check, copy, err); /* those at its base */
+    int status = check_anchors(check, copy, err); /* those at its base */
     status = status == SR_OK ? copy->next(copy, &block, err) : status;
-    status = status == SR_OK ? sr_audit_follow(&copy->at, &block, err) : status;
-    status = status == SR_OK ? meet_others(check, copy, block.first, err) : status;
-    status = status == SR_OK ? meet_proof(copy, err) : status;
-    status = status == SR_OK ? meet_anchors(check, copy, err) : status;
+    status = status == SR_OK ? sr_audit_link_advance(&copy->at, &block, err) : status;
+    status = status == SR_OK ? check_other_copies(check, copy, block.first, err) : status;
+    status = status == SR_OK ? check_checkpoint(copy, err) : status;
+    status = status == SR_OK ? check_anchors(check, copy, err) : status;
     status = status == SR_OK ? sr_audit_block_each(&block, find_prune_entry, copy, err) : status;
     if (status == SR_OK && copy == check->copies[0] && check->each != NULL) {
         status = check->each(check->arg, &block, err);
     }
-    return status == SR_OK && copy->at.number == copy->proof.head.number
+    return status == SR_OK && copy->at.number == copy->checkpoint.head.number
                ? check_ends(check, copy, err)
                : status;
 }
 
-static struct sr_audit_copy *furthest_behind(const struct sr_audit_check *check)
+static struct sr_audit_copy *slowest_copy(const struct sr_audit_check *check)
 {
     struct sr_audit_copy *found = NULL;
     for (size_t i = 0; i < check->copy_count; i++) {
         struct sr_audit_copy *copy = check->copies[i];
-        if (copy->at.number < copy->proof.head.number &&
+        if (copy->at.number < copy->checkpoint.head.number &&
             (found == NULL || copy->at.number < found->at.number)) {
             found = copy;
         }
@@ -143,9 +143,9 @@ int sr_audit_verify(const struct sr_audit_check *check, struct sr_err *err)
         qsort(check->anchors, check->anchor_count, sizeof(*check->anchors), by_number);
     }
     for (size_t i = 0; i < check->copy_count; i++) {
-        check->copies[i]->at = check->copies[i]->proof.mark.base;
+        check->copies[i]->at = check->copies[i]->checkpoint.prune_record.base;
     }
-    while ((copy = furthest_behind(check)) != NULL) {
+    while ((copy = slowest_copy(check)) != NULL) {
         if (step(check, copy, err) != SR_OK) {
             return sr_err_prefix(err, "%s", copy->name);
         }

@@ -11,7 +11,7 @@
 
 struct sr_audit_copy {
     const char *name;            /* for errors */
-    struct sr_audit_proof proof; /* opened */
+    struct sr_audit_checkpoint checkpoint; /* opened */
     /* Get the block after @at, valid until the next call. SR_CORRUPT names the place. */
     int (*next)(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err);
     bool is_current;         /* it was fetched after the anchors, and must reach them all */

@@ -29,7 +29,7 @@
 #include "storage/keys/archive_key.h"
 #include "storage/snapshot/changes.h"
 
-#define SR_ARCHIVE_PIECE_BYTES ((size_t)1024 * 1024) /* of compressed stream */
+#define SR_ARCHIVE_BLOCK_BYTES ((size_t)1024 * 1024) /* of compressed stream */
 
 /* ---- Where the bytes go, and where they come from ---- */
 
@@ -86,8 +86,8 @@ struct sr_archive_options {
     /* Incremental only. Both fields of the marks ascend; those up to since are skipped. The end of
      * the archive gets the time of the first mark at or after it, or @time_ms if that is
      * earlier. */
-    const struct sr_time_marker *marks;
-    size_t mark_count;
+    const struct sr_time_marker *markers;
+    size_t marker_count;
     uint64_t audit_since; /* the last entry of the audit log that is backed up already */
     uint64_t time_ms;     /* now */
     uint64_t cluster_id;  /* the id in the header; 0: that of the store */

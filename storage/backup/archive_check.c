@@ -21,7 +21,7 @@ void sr_archive_check_begin(struct sr_archive_check *check, const struct sr_arch
 
 /* ---- Headers ---- */
 
-static int not_the_same(struct sr_err *err)
+static int header_mismatch(struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "its header and that of the archive differ");
 }
@@ -29,7 +29,7 @@ static int not_the_same(struct sr_err *err)
 static int check_full_header(struct sr_archive_check *check, struct sr_bytes data,
                              struct sr_err *err)
 {
-    const struct sr_archive_header *wanted = &check->info.header;
+    const struct sr_archive_header *expected = &check->info.header;
     struct sr_snapshot_header header;
     const struct sr_state *state = &header.state;
     int status = sr_snapshot_header_unpack(data, &header, err);
@@ -37,9 +37,9 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
     if (status != SR_OK) {
         return status;
     }
-    if (header.cluster_id != wanted->cluster_id || state->applied_index != wanted->index ||
-        state->term != wanted->term || state->revision != wanted->revision) {
-        return not_the_same(err);
+    if (header.cluster_id != expected->cluster_id || state->applied_index != expected->index ||
+        state->term != expected->term || state->revision != expected->revision) {
+        return header_mismatch(err);
     }
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         if (sr_system_record_types[id].is_cluster_local && header.system_records[id].packed.size > 0) {
@@ -59,7 +59,7 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
 static int check_incremental_header(struct sr_archive_check *check, struct sr_bytes data,
                                 struct sr_err *err)
 {
-    const struct sr_archive_header *wanted = &check->info.header;
+    const struct sr_archive_header *expected = &check->info.header;
     struct sr_incremental_header header;
     const struct sr_incremental_info *info = &header.info;
     int status = sr_incremental_header_unpack(data, &header, err);
@@ -67,16 +67,16 @@ static int check_incremental_header(struct sr_archive_check *check, struct sr_by
     if (status != SR_OK) {
         return status;
     }
-    if (header.cluster_id != wanted->cluster_id || info->index != wanted->index ||
-        info->term != wanted->term || info->since != wanted->since ||
-        info->until != wanted->revision) {
-        return not_the_same(err);
+    if (header.cluster_id != expected->cluster_id || info->index != expected->index ||
+        info->term != expected->term || info->since != expected->since ||
+        info->until != expected->revision) {
+        return header_mismatch(err);
     }
     check->request_revision = info->since + !header.has_since;
     check->has_leases = header.has_leases;
     check->info.audit = info->audit;
     check->audit = info->audit.base;
-    check->mark.revision = info->since;
+    check->marker.revision = info->since;
     check->info.compact_revision = info->compact_revision;
     memcpy(check->info.state_hash, info->state_hash, sizeof(check->info.state_hash));
     return SR_OK;
@@ -96,16 +96,16 @@ static int check_version(struct sr_archive_check *check, const struct sr_version
     struct sr_snapshot_position *position = &check->position;
     bool is_incremental = check->info.header.kind == SR_ARCHIVE_INCREMENTAL;
     int64_t revision = version->mod_revision;
-    bool begins = position->sub == 0;
+    bool is_first = position->sub == 0;
 
     if (version->sub == UINT32_MAX || revision > check->info.header.revision) {
         return out_of_order("revision", revision, err);
     }
     if (is_incremental) {
-        bool next = revision == position->revision + (begins ? 0 : 1);
-        bool same = !begins && revision == position->revision;
+        bool next = revision == position->revision + (is_first ? 0 : 1);
+        bool same = !is_first && revision == position->revision;
         if ((!next && !same) || version->sub != (same ? position->sub : 0) ||
-            revision > check->mark.revision) {
+            revision > check->marker.revision) {
             return out_of_order("revision", revision, err);
         }
     } else if (revision < position->revision ||
@@ -138,22 +138,22 @@ static int check_versions(struct sr_archive_check *check, struct sr_reader *read
     return status;
 }
 
-static int check_request(struct sr_archive_check *check, const struct sr_remembered *item,
+static int check_request(struct sr_archive_check *check, const struct sr_dedup_entry *item,
                          struct sr_err *err)
 {
     struct sr_snapshot_position *position = &check->position;
     bool full = check->info.header.kind == SR_ARCHIVE_FULL;
     /* A larger number would leave no room for the requests that follow. */
-    bool fits = item->revision <= check->info.header.revision && item->number < INT64_MAX;
+    bool is_valid = item->revision <= check->info.header.revision && item->number < INT64_MAX;
 
     if (full) {
-        fits = fits && item->number == position->request &&
+        is_valid = is_valid && item->number == position->request &&
                position->requests < check->request_count && position->versions == 0;
     } else {
-        fits = fits && (position->requests == 0 || item->number == position->request) &&
+        is_valid = is_valid && (position->requests == 0 || item->number == position->request) &&
                item->revision >= check->request_revision;
     }
-    if (!fits) {
+    if (!is_valid) {
         return out_of_order("remembered request", (int64_t)item->number, err);
     }
     check->request_revision = item->revision;
@@ -165,7 +165,7 @@ static int check_request(struct sr_archive_check *check, const struct sr_remembe
 static int check_requests(struct sr_archive_check *check, struct sr_reader *reader,
                           struct sr_err *err)
 {
-    struct sr_remembered *item = NULL;
+    struct sr_dedup_entry *item = NULL;
     int status = SR_OK;
 
     if (sr_reader_left(reader) == 0) {
@@ -192,7 +192,7 @@ static int check_leases(struct sr_archive_check *check, struct sr_reader *reader
     if (sr_reader_left(reader) == 0 || (!full && !check->has_leases) ||
         (full && check->info.chunks > sr_snapshot_lease_chunks(check->lease_count)) ||
         check->position.versions + check->position.requests > 0 ||
-        check->mark.revision != (full ? 0 : check->info.header.since)) {
+        check->marker.revision != (full ? 0 : check->info.header.since)) {
         return sr_err_set(err, SR_CORRUPT, "leases have no place there");
     }
     for (; status == SR_OK && sr_reader_left(reader) > 0; check->leases++) {
@@ -209,30 +209,30 @@ static int check_audit(struct sr_archive_check *check, struct sr_reader *reader,
 
     do {
         status = check->position.versions == 0 && sr_audit_block_read(reader, &block)
-                     ? sr_audit_follow(&check->audit, &block, err)
-                     : sr_audit_fault(err, check->audit.number + 1,
+                     ? sr_audit_link_advance(&check->audit, &block, err)
+                     : sr_audit_corrupt(err, check->audit.number + 1,
                                       "a block is cut, or has no place there");
     } while (status == SR_OK && sr_reader_left(reader) > 0);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
 }
 
-static int check_mark(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
+static int check_marker(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
 {
-    struct sr_time_marker mark = {0};
-    int status = sr_time_marker_unpack(data, &mark, err);
+    struct sr_time_marker marker = {0};
+    int status = sr_time_marker_unpack(data, &marker, err);
 
     if (status != SR_OK) {
         return status;
     }
     /* All versions that the previous mark announced must be there. */
-    if (mark.revision <= check->mark.revision || mark.time_ms < check->mark.time_ms ||
-        mark.revision > check->info.header.revision ||
-        (check->position.versions > 0 && check->position.revision != check->mark.revision) ||
-        (check->position.versions == 0 && check->mark.revision != check->info.header.since)) {
-        return out_of_order("mark", mark.revision, err);
+    if (marker.revision <= check->marker.revision || marker.time_ms < check->marker.time_ms ||
+        marker.revision > check->info.header.revision ||
+        (check->position.versions > 0 && check->position.revision != check->marker.revision) ||
+        (check->position.versions == 0 && check->marker.revision != check->info.header.since)) {
+        return out_of_order("mark", marker.revision, err);
     }
-    check->mark = mark;
-    check->info.newest_time_ms = mark.time_ms;
+    check->marker = marker;
+    check->info.newest_time_ms = marker.time_ms;
     return SR_OK;
 }
 
@@ -296,7 +296,7 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
         return check_requests(check, &reader, err);
     }
     if (kind == SR_INCREMENTAL_MARKER && !full) {
-        return check_mark(check, data, err);
+        return check_marker(check, data, err);
     }
     if (kind == SR_SNAPSHOT_TRAILER) {
         return check_trailer(check, data, err);

@@ -19,7 +19,7 @@ struct sr_archive_check {
     uint64_t leases;             /* so far */
     bool has_leases;             /* incremental */
     int64_t request_revision;    /* incremental: the revision of the last request */
-    struct sr_time_marker mark; /* incremental: the last mark */
+    struct sr_time_marker marker; /* incremental: the last mark */
     struct sr_audit_link audit;  /* so far */
     bool ended;
 };

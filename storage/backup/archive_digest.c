@@ -38,7 +38,7 @@ static int end_group(struct sr_archive_digest *digest, struct sr_err *err)
     return SR_OK;
 }
 
-static int put_piece(void *arg, const void *data, size_t size, struct sr_err *err)
+static int hash_bytes(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     struct sr_archive_digest *digest = arg;
     struct sr_reader reader = sr_reader_of(data, size);
@@ -50,11 +50,11 @@ static int put_piece(void *arg, const void *data, size_t size, struct sr_err *er
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
         size_t space = SR_ARCHIVE_GROUP_BYTES - digest->group_bytes;
         size_t left = sr_reader_left(&reader);
-        struct sr_bytes part = sr_read_bytes(&reader, left < space ? left : space);
-        if (EVP_DigestUpdate(digest->group, part.data, part.size) != 1) {
+        struct sr_bytes chunk = sr_read_bytes(&reader, left < space ? left : space);
+        if (EVP_DigestUpdate(digest->group, chunk.data, chunk.size) != 1) {
             return failed(err);
         }
-        digest->group_bytes += part.size;
+        digest->group_bytes += chunk.size;
         if (digest->group_bytes == SR_ARCHIVE_GROUP_BYTES) {
             status = end_group(digest, err);
         }
@@ -70,7 +70,7 @@ struct sr_archive_digest *sr_archive_digest_new(const struct sr_archive_sink *ne
 {
     struct sr_archive_digest *digest = sr_zalloc(sizeof(*digest));
 
-    digest->sink = (struct sr_archive_sink){.put = put_piece, .arg = digest};
+    digest->sink = (struct sr_archive_sink){.put = hash_bytes, .arg = digest};
     digest->next = next;
     digest->all = EVP_MD_CTX_new();
     digest->group = EVP_MD_CTX_new();

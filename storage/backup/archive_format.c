@@ -41,7 +41,7 @@ void sr_archive_header_pack(const struct sr_archive_header *header,
     sr_check(out->size - start == SR_ARCHIVE_CONTEXT_BYTES);
 }
 
-static bool is_possible(const struct sr_archive_header *header)
+static bool is_valid(const struct sr_archive_header *header)
 {
     bool full = header->kind == SR_ARCHIVE_FULL;
 
@@ -77,7 +77,7 @@ int sr_archive_header_unpack(const uint8_t *data, struct sr_archive_header *ret,
     header.term = sr_read_u64(&reader);
     (void)sr_read_bytes(&reader, SR_SALT_BYTES);
     *ret_wrapped_size = sr_read_u32(&reader);
-    if (!is_possible(&header) || *ret_wrapped_size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
+    if (!is_valid(&header) || *ret_wrapped_size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "impossible header");
     }
     *ret = header;
@@ -114,7 +114,7 @@ int sr_archive_cipher_init(struct sr_archive_cipher *cipher, const uint8_t archi
         status = sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(DIGEST_LABEL),
                          cipher->digest_key, err);
     }
-    cipher->piece = 0;
+    cipher->block = 0;
     sr_secret_wipe(key, sizeof(key));
     return status;
 }
@@ -147,37 +147,37 @@ static void make_aad(const struct sr_archive_cipher *cipher, const uint8_t *word
                      uint8_t aad[AAD_BYTES])
 {
     memcpy(aad, cipher->header_hash, 32);
-    sr_put_u64(aad + 32, cipher->piece);
+    sr_put_u64(aad + 32, cipher->block);
     memcpy(aad + 40, word, SR_ARCHIVE_PREFIX_BYTES);
 }
 
-int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *piece, size_t size, bool last,
+int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *block, size_t size, bool last,
                           struct sr_err *err)
 {
-    uint8_t *bytes = piece + SR_ARCHIVE_PREFIX_BYTES;
+    uint8_t *bytes = block + SR_ARCHIVE_PREFIX_BYTES;
     uint8_t aad[AAD_BYTES];
     int status;
 
-    sr_check(size > 0 && size <= SR_ARCHIVE_PIECE_BYTES);
-    sr_put_u32(piece, (uint32_t)size | (last ? SR_ARCHIVE_LAST : 0));
-    make_aad(cipher, piece, aad);
-    cipher->piece = sr_aead_next_counter(cipher->aead);
-    status = sr_aead_encrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->piece, aad, sizeof(aad), bytes, size,
+    sr_check(size > 0 && size <= SR_ARCHIVE_BLOCK_BYTES);
+    sr_put_u32(block, (uint32_t)size | (last ? SR_ARCHIVE_LAST : 0));
+    make_aad(cipher, block, aad);
+    cipher->block = sr_aead_next_counter(cipher->aead);
+    status = sr_aead_encrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->block, aad, sizeof(aad), bytes, size,
                      bytes, err);
-    cipher->piece++;
+    cipher->block++;
     return status;
 }
 
-int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *piece, struct sr_err *err)
+int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *block, struct sr_err *err)
 {
-    size_t size = sr_get_u32(piece) & ~SR_ARCHIVE_LAST;
-    uint8_t *bytes = piece + SR_ARCHIVE_PREFIX_BYTES;
+    size_t size = sr_get_u32(block) & ~SR_ARCHIVE_LAST;
+    uint8_t *bytes = block + SR_ARCHIVE_PREFIX_BYTES;
     uint8_t aad[AAD_BYTES];
     int status;
 
-    make_aad(cipher, piece, aad);
-    status = sr_aead_decrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->piece, aad, sizeof(aad), bytes, size,
+    make_aad(cipher, block, aad);
+    status = sr_aead_decrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->block, aad, sizeof(aad), bytes, size,
                        bytes, err);
-    cipher->piece++;
+    cipher->block++;
     return status;
 }

@@ -34,7 +34,7 @@ struct sr_archive_cipher {
     struct sr_aead *aead;
     uint8_t *digest_key; /* SR_KEY_BYTES of secret memory */
     uint8_t header_hash[32];
-    uint64_t piece; /* the next one */
+    uint64_t block; /* the next one */
 };
 
 /* @header: the whole header, wrapped keys included. SR_CRYPTO. */
@@ -46,10 +46,10 @@ void sr_archive_cipher_close(struct sr_archive_cipher *cipher); /* wipes; a zero
 int sr_archive_key_hashes(const struct sr_archive_cipher *cipher, struct sr_archive_info *info,
                           struct sr_err *err);
 
-/* Encrypt @piece in place. It has room for the word, then @size bytes, then room for the tag. */
-int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *piece, size_t size, bool last,
+/* Encrypt @block in place. It has room for the word, then @size bytes, then room for the tag. */
+int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *block, size_t size, bool last,
                           struct sr_err *err);
-/* Decrypt @piece in place. Its word says how many bytes it has. SR_CORRUPT. */
-int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *piece, struct sr_err *err);
+/* Decrypt @block in place. Its word says how many bytes it has. SR_CORRUPT. */
+int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *block, struct sr_err *err);
 
 #endif

@@ -15,7 +15,7 @@
 #include "storage/backup/archive_check.h"
 #include "storage/backup/archive_format.h"
 
-#define BLOCK_CAPACITY (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
+#define BLOCK_CAPACITY (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_BLOCK_BYTES + SR_AEAD_TAG_BYTES)
 
 struct sr_archive_reader {
     const struct sr_archive_source *source;
@@ -23,10 +23,10 @@ struct sr_archive_reader {
     struct sr_archive_cipher cipher;
     struct sr_archive_check check;
     ZSTD_DCtx *zstd;
-    uint8_t *piece;
-    size_t piece_used; /* at most this much of it was used, and has to be wiped */
+    uint8_t *block;
+    size_t block_used; /* at most this much of it was used, and has to be wiped */
     ZSTD_inBuffer in;  /* what is left of the piece */
-    bool last_piece;
+    bool last_block;
     bool frame_ended;
     uint32_t next_size; /* size of the next chunk; 0: there is none */
     bool failed;
@@ -41,21 +41,21 @@ struct sr_archive_reader {
 static int get(struct sr_archive_reader *reader, uint8_t *out, size_t size, size_t *ret_size,
                struct sr_err *err)
 {
-    size_t have = 0;
+    size_t filled = 0;
     size_t got = 1;
     int status = SR_OK;
 
-    while (status == SR_OK && have < size && got > 0) {
+    while (status == SR_OK && filled < size && got > 0) {
         got = 0;
-        status = reader->source->get(reader->source->arg, out + have, size - have, &got, err);
-        have += status == SR_OK ? got : 0;
+        status = reader->source->get(reader->source->arg, out + filled, size - filled, &got, err);
+        filled += status == SR_OK ? got : 0;
     }
-    reader->bytes += have;
-    *ret_size = have;
+    reader->bytes += filled;
+    *ret_size = filled;
     return status;
 }
 
-static int cut(struct sr_err *err)
+static int truncated(struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "it is cut");
 }
@@ -65,7 +65,7 @@ static int get_all(struct sr_archive_reader *reader, uint8_t *out, size_t size, 
     size_t got = 0;
     int status = get(reader, out, size, &got, err);
 
-    return status == SR_OK && got < size ? cut(err) : status;
+    return status == SR_OK && got < size ? truncated(err) : status;
 }
 
 /* ---- Open ---- */
@@ -109,7 +109,7 @@ static int open_zstd(struct sr_archive_reader *reader, struct sr_err *err)
                                     reader->zstd, ZSTD_d_windowLogMax, SR_ARCHIVE_WINDOW_LOG))) {
         return sr_err_set(err, SR_INTERNAL, "zstd cannot be set up");
     }
-    reader->piece = sr_alloc(BLOCK_CAPACITY);
+    reader->block = sr_alloc(BLOCK_CAPACITY);
     reader->chunk = sr_alloc(SR_SNAPSHOT_CHUNK_BYTES_MAX);
     return SR_OK;
 }
@@ -145,15 +145,15 @@ void sr_archive_reader_close(struct sr_archive_reader *reader)
     if (reader == NULL) {
         return;
     }
-    if (reader->piece != NULL) {
-        sr_secret_wipe(reader->piece, reader->piece_used);
+    if (reader->block != NULL) {
+        sr_secret_wipe(reader->block, reader->block_used);
     }
     if (reader->chunk != NULL) {
         sr_secret_wipe(reader->chunk, reader->chunk_used);
     }
     ZSTD_freeDCtx(reader->zstd);
     sr_archive_cipher_close(&reader->cipher);
-    sr_free(reader->piece);
+    sr_free(reader->block);
     sr_free(reader->chunk);
     sr_free(reader);
 }
@@ -177,27 +177,27 @@ static void update_high_water(size_t *used, size_t size)
 }
 
 /* All pieces but the last are full. */
-static int read_piece(struct sr_archive_reader *reader, struct sr_err *err)
+static int read_block(struct sr_archive_reader *reader, struct sr_err *err)
 {
-    uint8_t *bytes = reader->piece + SR_ARCHIVE_PREFIX_BYTES;
+    uint8_t *bytes = reader->block + SR_ARCHIVE_PREFIX_BYTES;
     uint32_t word;
     size_t size;
-    int status = get_all(reader, reader->piece, SR_ARCHIVE_PREFIX_BYTES, err);
+    int status = get_all(reader, reader->block, SR_ARCHIVE_PREFIX_BYTES, err);
 
     if (status != SR_OK) {
         return status;
     }
-    word = sr_get_u32(reader->piece);
+    word = sr_get_u32(reader->block);
     size = word & ~SR_ARCHIVE_LAST;
-    reader->last_piece = (word & SR_ARCHIVE_LAST) != 0;
-    if (size == 0 || size > SR_ARCHIVE_PIECE_BYTES ||
-        (!reader->last_piece && size != SR_ARCHIVE_PIECE_BYTES)) {
+    reader->last_block = (word & SR_ARCHIVE_LAST) != 0;
+    if (size == 0 || size > SR_ARCHIVE_BLOCK_BYTES ||
+        (!reader->last_block && size != SR_ARCHIVE_BLOCK_BYTES)) {
         return sr_err_set(err, SR_CORRUPT, "it has %zu bytes", size);
     }
-    update_high_water(&reader->piece_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES);
+    update_high_water(&reader->block_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES);
     status = get_all(reader, bytes, size + SR_AEAD_TAG_BYTES, err);
     if (status == SR_OK) {
-        status = sr_archive_block_decrypt(&reader->cipher, reader->piece, err);
+        status = sr_archive_block_decrypt(&reader->cipher, reader->block, err);
     }
     reader->in = (ZSTD_inBuffer){bytes, size, 0};
     return status;
@@ -215,15 +215,15 @@ static int check_frame(const ZSTD_inBuffer *in, struct sr_err *err)
     return SR_OK;
 }
 
-static int next_piece(struct sr_archive_reader *reader, struct sr_err *err)
+static int next_block(struct sr_archive_reader *reader, struct sr_err *err)
 {
-    uint64_t number = reader->cipher.piece;
+    uint64_t number = reader->cipher.block;
     int status;
 
-    if (reader->last_piece) {
+    if (reader->last_block) {
         return sr_err_set(err, SR_CORRUPT, "its stream ends early");
     }
-    status = read_piece(reader, err);
+    status = read_block(reader, err);
     if (status == SR_OK && number == 0) {
         status = check_frame(&reader->in, err);
     }
@@ -248,7 +248,7 @@ static int pull_some(struct sr_archive_reader *reader, uint8_t *out, size_t size
         }
         reader->frame_ended = left == 0;
         if (left > 0 && to.pos == 0 && reader->in.pos == before) {
-            status = next_piece(reader, err);
+            status = next_block(reader, err);
         }
         if (status != SR_OK) {
             return status;
@@ -260,18 +260,18 @@ static int pull_some(struct sr_archive_reader *reader, uint8_t *out, size_t size
 
 static int pull(struct sr_archive_reader *reader, uint8_t *out, size_t size, struct sr_err *err)
 {
-    size_t have = 0;
+    size_t filled = 0;
 
-    while (have < size) {
+    while (filled < size) {
         size_t got = 0;
-        int status = pull_some(reader, out + have, size - have, &got, err);
+        int status = pull_some(reader, out + filled, size - filled, &got, err);
         if (status != SR_OK) {
             return status;
         }
         if (got == 0) {
             return sr_err_set(err, SR_CORRUPT, "its stream ends early");
         }
-        have += got;
+        filled += got;
     }
     return SR_OK;
 }
@@ -292,13 +292,13 @@ static int pull_size(struct sr_archive_reader *reader, struct sr_err *err)
 }
 
 /* Check that nothing follows the end: in the frame, in the piece, or in the source. */
-static int check_nothing_left(struct sr_archive_reader *reader, struct sr_err *err)
+static int check_no_trailing_data(struct sr_archive_reader *reader, struct sr_err *err)
 {
     uint8_t more;
     size_t got = 0;
     int status = pull_some(reader, &more, 1, &got, err);
 
-    if (status == SR_OK && got == 0 && reader->in.pos == reader->in.size && reader->last_piece) {
+    if (status == SR_OK && got == 0 && reader->in.pos == reader->in.size && reader->last_block) {
         status = get(reader, &more, 1, &got, err);
     } else if (status == SR_OK) {
         got = 1;
@@ -320,7 +320,7 @@ static int read_end(struct sr_archive_reader *reader, struct sr_err *err)
     if (status == SR_OK && !reader->check.ended) {
         status = sr_err_set(err, SR_CORRUPT, "its trailer is missing");
     }
-    status = status == SR_OK ? check_nothing_left(reader, err) : status;
+    status = status == SR_OK ? check_no_trailing_data(reader, err) : status;
     return status == SR_OK ? sr_archive_key_hashes(&reader->cipher, &reader->check.info, err)
                            : status;
 }

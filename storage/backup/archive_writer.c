@@ -27,12 +27,12 @@ struct writer {
     struct sr_archive_cipher cipher;
     struct sr_archive_check check;
     ZSTD_CCtx *zstd;
-    uint8_t *piece; /* word, SR_ARCHIVE_PIECE_BYTES, tag */
+    uint8_t *block; /* word, SR_ARCHIVE_BLOCK_BYTES, tag */
     size_t filled;
     uint64_t bytes;
 };
 
-#define BLOCK_CAPACITY (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
+#define BLOCK_CAPACITY (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_BLOCK_BYTES + SR_AEAD_TAG_BYTES)
 
 /* ---- Begin and end ---- */
 
@@ -96,32 +96,32 @@ static int writer_init(struct writer *writer, const struct sr_archive_options *o
             ZSTD_CCtx_setParameter(writer->zstd, ZSTD_c_windowLog, SR_ARCHIVE_WINDOW_LOG))) {
         return sr_err_set(err, SR_INTERNAL, "zstd does not take level %d", level);
     }
-    writer->piece = sr_alloc(BLOCK_CAPACITY);
+    writer->block = sr_alloc(BLOCK_CAPACITY);
     return SR_OK;
 }
 
 static void writer_close(struct writer *writer)
 {
     ZSTD_freeCCtx(writer->zstd);
-    if (writer->piece != NULL) {
-        sr_secret_wipe(writer->piece, BLOCK_CAPACITY);
+    if (writer->block != NULL) {
+        sr_secret_wipe(writer->block, BLOCK_CAPACITY);
     }
-    sr_free(writer->piece);
+    sr_free(writer->block);
     sr_archive_cipher_close(&writer->cipher);
 }
 
 /* ---- Pieces ---- */
 
-static int put_piece(struct writer *writer, bool last, struct sr_err *err)
+static int put_block(struct writer *writer, bool last, struct sr_err *err)
 {
     size_t size = writer->filled;
-    int status = sr_archive_block_encrypt(&writer->cipher, writer->piece, size, last, err);
+    int status = sr_archive_block_encrypt(&writer->cipher, writer->block, size, last, err);
 
     writer->filled = 0;
     if (status != SR_OK) {
         return status;
     }
-    return put_bytes(writer, writer->piece, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES,
+    return put_bytes(writer, writer->block, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES,
                      err);
 }
 
@@ -135,7 +135,7 @@ static int compress(struct writer *writer, const void *data, size_t size, ZSTD_E
     int status = SR_OK;
 
     do {
-        ZSTD_outBuffer out = {writer->piece + SR_ARCHIVE_PREFIX_BYTES, SR_ARCHIVE_PIECE_BYTES,
+        ZSTD_outBuffer out = {writer->block + SR_ARCHIVE_PREFIX_BYTES, SR_ARCHIVE_BLOCK_BYTES,
                               writer->filled};
         left = ZSTD_compressStream2(writer->zstd, &out, &in, how);
         if (ZSTD_isError(left)) {
@@ -143,7 +143,7 @@ static int compress(struct writer *writer, const void *data, size_t size, ZSTD_E
         }
         writer->filled = out.pos;
         if (out.pos == out.size && (how == ZSTD_e_continue || left > 0)) {
-            status = put_piece(writer, false, err);
+            status = put_block(writer, false, err);
         }
     } while (status == SR_OK && (how == ZSTD_e_continue ? in.pos < in.size : left > 0));
     return status;
@@ -171,7 +171,7 @@ static int end_archive(struct writer *writer, struct sr_err *err)
     }
     memcpy(bytes + 4, writer->check.info.content, SR_SNAPSHOT_HASH_BYTES);
     status = compress(writer, bytes, sizeof(bytes), ZSTD_e_end, err);
-    return status == SR_OK ? put_piece(writer, true, err) : status;
+    return status == SR_OK ? put_block(writer, true, err) : status;
 }
 
 /* ---- What is written ---- */
@@ -280,8 +280,8 @@ int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t 
     struct sr_archive_header header = {.kind = SR_ARCHIVE_INCREMENTAL};
     struct sr_incremental_info info;
     int status = sr_incremental_reader_open(
-        store, (struct sr_incremental_bounds){since, until_max, options->audit_since}, options->marks,
-        options->mark_count, options->time_ms, &reader, err);
+        store, (struct sr_incremental_bounds){since, until_max, options->audit_since}, options->markers,
+        options->marker_count, options->time_ms, &reader, err);
 
     if (status != SR_OK) {
         return sr_err_prefix(err, "write an archive");

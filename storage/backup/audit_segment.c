@@ -90,7 +90,7 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
     reader->until = until->number;
     return number <= after
                ? SR_OK
-               : sr_audit_fault(err, number, "deleted: it was moved, and no --from target has it");
+               : sr_audit_corrupt(err, number, "deleted: it was moved, and no --from target has it");
 }
 
 /* ---- Reading ---- */
@@ -135,7 +135,7 @@ int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t afte
             return SR_OK;
         }
     }
-    return sr_audit_fault(err, after + 1, "truncated: its segment ends before it");
+    return sr_audit_corrupt(err, after + 1, "truncated: its segment ends before it");
 }
 
 void sr_audit_segments_close(struct sr_audit_segment_reader *reader)

@@ -23,10 +23,10 @@
 #include "base/file.h"
 #include "base/write_behind.h"
 
-#define PIECE_BYTES ((size_t)256 * 1024)
+#define CHUNK_BYTES ((size_t)256 * 1024)
 #define NO_GROUP    SIZE_MAX
 
-struct fetching {
+struct download {
     struct sr_fetch *fetch;
     const struct sr_manifest *manifest;
     int fd;
@@ -34,8 +34,8 @@ struct fetching {
     uint64_t offset;    /* end of what is there */
     EVP_MD_CTX *digest; /* of the current group */
     bool differs;       /* the group that has just ended does not match */
-    size_t again;       /* the group that was downloaded again; NO_GROUP: none yet */
-    struct sr_write_behind behind;
+    size_t retried_group;       /* the group that was downloaded again; NO_GROUP: none yet */
+    struct sr_write_behind write_behind;
 };
 
 /* ---- Paths ---- */
@@ -60,9 +60,9 @@ static void part_path(const char *path, char ret_path[PATH_MAX + 8])
 
 /* ---- Groups ---- */
 
-static void begin_group(struct fetching *fetching)
+static void begin_group(struct download *download)
 {
-    sr_check(EVP_DigestInit_ex2(fetching->digest, EVP_sha256(), NULL) == 1);
+    sr_check(EVP_DigestInit_ex2(download->digest, EVP_sha256(), NULL) == 1);
 }
 
 static size_t group_at(uint64_t offset)
@@ -70,39 +70,39 @@ static size_t group_at(uint64_t offset)
     return (size_t)(offset / SR_ARCHIVE_GROUP_BYTES);
 }
 
-static uint64_t group_end(const struct fetching *fetching, size_t group)
+static uint64_t group_end(const struct download *download, size_t group)
 {
     uint64_t end = ((uint64_t)group + 1) * SR_ARCHIVE_GROUP_BYTES;
-    return end < fetching->size ? end : fetching->size;
+    return end < download->size ? end : download->size;
 }
 
 /* Whether the group that has just been completed matches the manifest. */
-static bool group_fits(struct fetching *fetching, size_t group)
+static bool group_matches(struct download *download, size_t group)
 {
     uint8_t sum[EVP_MAX_MD_SIZE];
-    sr_check(group < fetching->manifest->body->n_groups);
-    sr_check(EVP_DigestFinal_ex(fetching->digest, sum, NULL) == 1);
-    begin_group(fetching);
-    return memcmp(sum, fetching->manifest->body->groups[group].data, SR_ARCHIVE_DIGEST_BYTES) == 0;
+    sr_check(group < download->manifest->body->n_groups);
+    sr_check(EVP_DigestFinal_ex(download->digest, sum, NULL) == 1);
+    begin_group(download);
+    return memcmp(sum, download->manifest->body->groups[group].data, SR_ARCHIVE_DIGEST_BYTES) == 0;
 }
 
 /* ---- What is there from before ---- */
 
-static int read_group(struct fetching *fetching, uint64_t end, uint8_t *piece, uint64_t *ret_at,
+static int read_group(struct download *download, uint64_t end, uint8_t *chunk, uint64_t *ret_at,
                       struct sr_err *err)
 {
     uint64_t at = *ret_at;
     while (at < end) {
         uint64_t left = end - at;
         int64_t got =
-            sr_file_pread(fetching->fd, piece, left < PIECE_BYTES ? (size_t)left : PIECE_BYTES, at);
+            sr_file_pread(download->fd, chunk, left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES, at);
         if (got < 0) {
             return sr_err_errno(err, SR_IO, (int)-got, "read what is there");
         }
         if (got == 0) {
             break;
         }
-        sr_check(EVP_DigestUpdate(fetching->digest, piece, (size_t)got) == 1);
+        sr_check(EVP_DigestUpdate(download->digest, chunk, (size_t)got) == 1);
         at += (uint64_t)got;
     }
     *ret_at = at;
@@ -117,159 +117,159 @@ static int check_stopping(const struct sr_fetch *fetch, struct sr_err *err)
 }
 
 /* Keep the whole groups at the beginning that match, and cut off the rest. */
-static int keep_groups(struct fetching *fetching, struct sr_err *err)
+static int keep_groups(struct download *download, struct sr_err *err)
 {
-    uint8_t *piece = sr_alloc(PIECE_BYTES);
-    bool fits = true;
+    uint8_t *chunk = sr_alloc(CHUNK_BYTES);
+    bool matches = true;
     int status = SR_OK;
-    begin_group(fetching);
-    while (status == SR_OK && fits && fetching->offset < fetching->size) {
-        size_t group = group_at(fetching->offset);
-        uint64_t end = group_end(fetching, group);
-        uint64_t at = fetching->offset;
-        status = check_stopping(fetching->fetch, err);
+    begin_group(download);
+    while (status == SR_OK && matches && download->offset < download->size) {
+        size_t group = group_at(download->offset);
+        uint64_t end = group_end(download, group);
+        uint64_t at = download->offset;
+        status = check_stopping(download->fetch, err);
         if (status == SR_OK) {
-            status = read_group(fetching, end, piece, &at, err);
+            status = read_group(download, end, chunk, &at, err);
         }
-        fits = status == SR_OK && at == end && group_fits(fetching, group);
-        fetching->offset = fits ? end : fetching->offset;
+        matches = status == SR_OK && at == end && group_matches(download, group);
+        download->offset = matches ? end : download->offset;
     }
-    sr_free(piece);
-    if (status == SR_OK && ftruncate(fetching->fd, (off_t)fetching->offset) != 0) {
+    sr_free(chunk);
+    if (status == SR_OK && ftruncate(download->fd, (off_t)download->offset) != 0) {
         status = sr_err_errno(err, SR_IO, errno, "cut what does not fit");
     }
-    begin_group(fetching);
-    fetching->fetch->kept_bytes += fetching->offset;
+    begin_group(download);
+    download->fetch->kept_bytes += download->offset;
     return status;
 }
 
 /* ---- What is fetched ---- */
 
-static int take_part(struct fetching *fetching, const uint8_t *data, size_t size,
+static int write_chunk(struct download *download, const uint8_t *data, size_t size,
                      struct sr_err *err)
 {
-    int failed = sr_file_pwrite(fetching->fd, data, size, fetching->offset);
-    if (failed == 0 && fetching->fetch->can_wait) {
-        failed = sr_write_behind_to(&fetching->behind, fetching->offset + size);
+    int failed = sr_file_pwrite(download->fd, data, size, download->offset);
+    if (failed == 0 && download->fetch->is_background) {
+        failed = sr_write_behind_to(&download->write_behind, download->offset + size);
     }
     if (failed != 0) {
         return sr_err_errno(err, SR_IO, -failed, "write");
     }
-    sr_check(EVP_DigestUpdate(fetching->digest, data, size) == 1);
-    size_t group = group_at(fetching->offset);
-    fetching->offset += size;
-    if (fetching->offset == group_end(fetching, group) && !group_fits(fetching, group)) {
-        fetching->differs = true;
-        fetching->offset = (uint64_t)group * SR_ARCHIVE_GROUP_BYTES;
+    sr_check(EVP_DigestUpdate(download->digest, data, size) == 1);
+    size_t group = group_at(download->offset);
+    download->offset += size;
+    if (download->offset == group_end(download, group) && !group_matches(download, group)) {
+        download->differs = true;
+        download->offset = (uint64_t)group * SR_ARCHIVE_GROUP_BYTES;
         return sr_err_set(err, SR_CORRUPT, "it differs");
     }
     return SR_OK;
 }
 
-static int take_piece(void *arg, const void *data, size_t size, struct sr_err *err)
+static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
 {
-    struct fetching *fetching = arg;
-    struct sr_fetch *fetch = fetching->fetch;
+    struct download *download = arg;
+    struct sr_fetch *fetch = download->fetch;
     const uint8_t *at = data;
     int status = check_stopping(fetch, err);
     fetch->fetched_bytes += size;
     while (status == SR_OK && size > 0) {
-        uint64_t space = group_end(fetching, group_at(fetching->offset)) - fetching->offset;
+        uint64_t space = group_end(download, group_at(download->offset)) - download->offset;
         size_t part = size < space ? size : (size_t)space;
-        if (fetching->offset == fetching->size) {
+        if (download->offset == download->size) {
             static const uint8_t none[SR_MANIFEST_HASH_BYTES];
-            return sr_manifest_check_object(fetching->manifest, fetching->size + 1, none, err);
+            return sr_manifest_check_object(download->manifest, download->size + 1, none, err);
         }
-        status = take_part(fetching, at, part, err);
+        status = write_chunk(download, at, part, err);
         at += part;
         size -= part;
     }
     if (status == SR_OK && fetch->progress != NULL) {
-        fetch->progress(fetch->arg, fetching->manifest, fetching->offset);
+        fetch->progress(fetch->arg, download->manifest, download->offset);
     }
     return status;
 }
 
 /* The object ends before @offset. Find out how long it is. */
-static int explain_end(const struct fetching *fetching, struct sr_err *err)
+static int diagnose_short_object(const struct download *download, struct sr_err *err)
 {
     static const uint8_t none[SR_MANIFEST_HASH_BYTES];
-    const char *name = fetching->manifest->body->object;
+    const char *name = download->manifest->body->object;
     struct sr_target_object object;
-    int status = sr_target_head(fetching->fetch->target, name, &object, err);
+    int status = sr_target_head(download->fetch->target, name, &object, err);
     if (status != SR_OK) {
         return status;
     }
-    return object.size < fetching->size
-               ? sr_manifest_check_object(fetching->manifest, object.size, none, err)
+    return object.size < download->size
+               ? sr_manifest_check_object(download->manifest, object.size, none, err)
                : sr_err_set(err, SR_AGAIN, "%s: it changed while it was fetched", name);
 }
 
-static int reject_group(const struct fetching *fetching, struct sr_err *err)
+static int reject_group(const struct download *download, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT,
                       "edited: %s has other bytes between %" PRIu64 " and %" PRIu64
                       " than its manifest says, also when fetched again",
-                      fetching->manifest->body->object, fetching->offset,
-                      group_end(fetching, fetching->again));
+                      download->manifest->body->object, download->offset,
+                      group_end(download, download->retried_group));
 }
 
 /* Go back to the start of a group that differs. SR_OK: download again from there. */
-static int go_back(struct fetching *fetching, struct sr_err *err)
+static int rewind_group(struct download *download, struct sr_err *err)
 {
-    size_t group = group_at(fetching->offset);
-    fetching->differs = false;
-    if (group == fetching->again) {
-        return reject_group(fetching, err);
+    size_t group = group_at(download->offset);
+    download->differs = false;
+    if (group == download->retried_group) {
+        return reject_group(download, err);
     }
-    fetching->again = group;
-    if (ftruncate(fetching->fd, (off_t)fetching->offset) != 0) {
+    download->retried_group = group;
+    if (ftruncate(download->fd, (off_t)download->offset) != 0) {
         return sr_err_errno(err, SR_IO, errno, "cut what does not fit");
     }
-    begin_group(fetching);
-    sr_write_behind_begin(&fetching->behind, fetching->fd, fetching->offset, true);
+    begin_group(download);
+    sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
     return SR_OK;
 }
 
-static int get_rest(struct fetching *fetching, struct sr_err *err)
+static int download_rest(struct download *download, struct sr_err *err)
 {
     static const uint8_t none[SR_MANIFEST_HASH_BYTES];
-    struct sr_target *target = fetching->fetch->target;
-    const char *name = fetching->manifest->body->object;
+    struct sr_target *target = download->fetch->target;
+    const char *name = download->manifest->body->object;
     struct sr_err local = {0};
     int status = SR_OK;
     do {
-        status = sr_target_get(target, name, fetching->offset, 0, take_piece, fetching, &local);
-    } while (fetching->differs && (status = go_back(fetching, &local)) == SR_OK);
-    if (status == SR_INVALID && fetching->offset > 0) {
-        status = explain_end(fetching, &local);
+        status = sr_target_get(target, name, download->offset, 0, on_data, download, &local);
+    } while (download->differs && (status = rewind_group(download, &local)) == SR_OK);
+    if (status == SR_INVALID && download->offset > 0) {
+        status = diagnose_short_object(download, &local);
     }
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, status, "truncated: %s is not there, although its manifest is (%s)",
                           name, local.text);
     }
-    if (status == SR_OK && fetching->offset < fetching->size) {
-        return sr_manifest_check_object(fetching->manifest, fetching->offset, none, err);
+    if (status == SR_OK && download->offset < download->size) {
+        return sr_manifest_check_object(download->manifest, download->offset, none, err);
     }
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", local.text);
 }
 
 /* ---- One archive ---- */
 
-static int fetch_into(struct fetching *fetching, const char *part, const char *path,
+static int fetch_into(struct download *download, const char *part, const char *path,
                       struct sr_err *err)
 {
-    fetching->fd = open(part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (fetching->fd < 0) {
+    download->fd = open(part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (download->fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", part);
     }
-    int status = keep_groups(fetching, err);
+    int status = keep_groups(download, err);
     if (status != SR_OK) {
         return sr_err_prefix(err, "%s", part);
     }
-    if (fetching->offset < fetching->size) {
-        sr_write_behind_begin(&fetching->behind, fetching->fd, fetching->offset, true);
-        status = get_rest(fetching, err);
+    if (download->offset < download->size) {
+        sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
+        status = download_rest(download, err);
     }
     if (status == SR_OK && rename(part, path) != 0) {
         status = sr_err_errno(err, SR_IO, errno, "rename %s", part);
@@ -279,11 +279,11 @@ static int fetch_into(struct fetching *fetching, const char *part, const char *p
 
 int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest, struct sr_err *err)
 {
-    struct fetching fetching = {.fetch = fetch,
+    struct download download = {.fetch = fetch,
                                 .manifest = manifest,
                                 .fd = -1,
                                 .size = manifest->body->size,
-                                .again = NO_GROUP};
+                                .retried_group = NO_GROUP};
     char path[PATH_MAX];
     char part[PATH_MAX + 8];
     int status = sr_fetch_path(fetch, manifest, path, err);
@@ -295,12 +295,12 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
     if (rename(path, part) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "rename %s", path);
     }
-    fetching.digest = EVP_MD_CTX_new();
-    sr_check(fetching.digest != NULL);
-    status = fetch_into(&fetching, part, path, err);
-    EVP_MD_CTX_free(fetching.digest);
-    if (fetching.fd >= 0) {
-        close(fetching.fd);
+    download.digest = EVP_MD_CTX_new();
+    sr_check(download.digest != NULL);
+    status = fetch_into(&download, part, path, err);
+    EVP_MD_CTX_free(download.digest);
+    if (download.fd >= 0) {
+        close(download.fd);
     }
     return status;
 }
@@ -314,10 +314,10 @@ static uint64_t size_of(const char *path)
 }
 
 int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
-                  size_t count, uint64_t *ret_wanted, uint64_t *ret_free, struct sr_err *err)
+                  size_t count, uint64_t *ret_needed, uint64_t *ret_free, struct sr_err *err)
 {
     struct statvfs disk;
-    uint64_t wanted = 0;
+    uint64_t needed = 0;
     for (size_t i = 0; i < count; i++) {
         char path[PATH_MAX];
         char part[PATH_MAX + 8];
@@ -326,13 +326,13 @@ int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const
             return status;
         }
         part_path(path, part);
-        uint64_t there = size_of(path) + size_of(part);
-        wanted += there < manifests[i]->body->size ? manifests[i]->body->size - there : 0;
+        uint64_t present = size_of(path) + size_of(part);
+        needed += present < manifests[i]->body->size ? manifests[i]->body->size - present : 0;
     }
     if (statvfs(fetch->dir, &disk) != 0) {
         return sr_err_errno(err, SR_IO, errno, "look at the disk of %s", fetch->dir);
     }
-    *ret_wanted = wanted;
+    *ret_needed = needed;
     *ret_free = (uint64_t)disk.f_bavail * disk.f_frsize;
     return SR_OK;
 }

@@ -14,9 +14,9 @@ struct sr_fetch_all {
     /* The directory and the stop flag for all downloads, and the totals of all. Its target and its
      * progress function are not used. */
     struct sr_fetch *fetch;
-    /* Called from time to time, on any thread, but never on two at once: @whole archives are
+    /* Called from time to time, on any thread, but never on two at once: @completed archives are
      * complete, and @bytes of all archives are there. NULL: not called. */
-    void (*progress)(void *arg, size_t whole, uint64_t bytes);
+    void (*progress)(void *arg, size_t completed, uint64_t bytes);
     void *arg;
 };
 

@@ -19,7 +19,7 @@
 #define TEST_RESULT_LABEL    "strongroom proof 1"
 
 /* protobuf-c has no const, but only reads what it packs. */
-static ProtobufCBinaryData lend(const uint8_t *bytes, size_t size)
+static ProtobufCBinaryData unconst_bytes(const uint8_t *bytes, size_t size)
 {
     union {
         const uint8_t *in;
@@ -35,10 +35,10 @@ static void add_keys(struct sr_manifest_builder *builder, const struct sr_archiv
     Strongroom__Manifest *manifest = &builder->manifest;
     sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (keyring->secret != NULL) {
-        manifest->wrapping_key_id = lend(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
+        manifest->wrapping_key_id = unconst_bytes(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
     }
     for (size_t i = 0; i < keyring->recovery_count; i++) {
-        builder->recovery_ids[i] = lend(keyring->recovery[i].id, SR_KEY_ID_BYTES);
+        builder->recovery_ids[i] = unconst_bytes(keyring->recovery[i].id, SR_KEY_ID_BYTES);
     }
     manifest->recovery_key_ids = builder->recovery_ids;
     manifest->n_recovery_key_ids = keyring->recovery_count;
@@ -50,12 +50,12 @@ static void add_digests(struct sr_manifest_builder *builder, const struct sr_arc
     builder->groups = sr_calloc(digests->group_count, sizeof(*builder->groups));
     for (size_t i = 0; i < digests->group_count; i++) {
         builder->groups[i] =
-            lend(digests->groups + i * SR_ARCHIVE_DIGEST_BYTES, SR_ARCHIVE_DIGEST_BYTES);
+            unconst_bytes(digests->groups + i * SR_ARCHIVE_DIGEST_BYTES, SR_ARCHIVE_DIGEST_BYTES);
     }
     manifest->groups = builder->groups;
     manifest->n_groups = digests->group_count;
     manifest->size = digests->bytes;
-    manifest->sha256 = lend(digests->sha256, SR_ARCHIVE_DIGEST_BYTES);
+    manifest->sha256 = unconst_bytes(digests->sha256, SR_ARCHIVE_DIGEST_BYTES);
 }
 
 static void add_info(struct sr_manifest_builder *builder)
@@ -66,22 +66,22 @@ static void add_info(struct sr_manifest_builder *builder)
     const struct sr_archive_header *header = &info->header;
     manifest->cluster_id = header->cluster_id;
     manifest->kind = (uint32_t)header->kind;
-    manifest->archive_id = lend(header->id, SR_ARCHIVE_ID_BYTES);
+    manifest->archive_id = unconst_bytes(header->id, SR_ARCHIVE_ID_BYTES);
     manifest->since_revision = header->since;
     manifest->until_revision = header->revision;
     manifest->index = header->index;
     manifest->term = header->term;
     if (memcmp(info->state_hash, unknown, sizeof(unknown)) != 0) {
-        manifest->state_hash = lend(info->keyed_state, sizeof(info->keyed_state));
+        manifest->state_hash = unconst_bytes(info->keyed_state, sizeof(info->keyed_state));
     }
-    manifest->content_hash = lend(info->keyed_content, sizeof(info->keyed_content));
+    manifest->content_hash = unconst_bytes(info->keyed_content, sizeof(info->keyed_content));
     manifest->newest_change_ms = info->newest_time_ms;
     manifest->compact_revision = info->compact_revision;
     manifest->versions = info->versions;
     if (info->audit.head.number > 0) {
         manifest->audit_since = info->audit.base.number;
         manifest->audit_until = info->audit.head.number;
-        manifest->audit_hash = lend(info->audit.head.hash, SR_AUDIT_HASH_BYTES);
+        manifest->audit_hash = unconst_bytes(info->audit.head.hash, SR_AUDIT_HASH_BYTES);
     }
 }
 
@@ -108,7 +108,7 @@ void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint6
 {
     strongroom__manifest_link__init(&builder->previous);
     builder->previous.sequence = sequence;
-    builder->previous.sha256 = lend(sha256, SR_MANIFEST_HASH_BYTES);
+    builder->previous.sha256 = unconst_bytes(sha256, SR_MANIFEST_HASH_BYTES);
     builder->manifest.previous = &builder->previous;
 }
 
@@ -159,18 +159,18 @@ struct opened {
 static int check_key(const struct sr_manifest *manifest, const struct sr_manifest_expect *expect,
                      struct sr_err *err)
 {
-    char by[SR_FINGERPRINT_CHARS + 1];
-    char wanted[SR_FINGERPRINT_CHARS + 1];
+    char signer[SR_FINGERPRINT_CHARS + 1];
+    char expected[SR_FINGERPRINT_CHARS + 1];
     if (expect->public_key != NULL &&
         memcmp(expect->public_key, manifest->public_key, SR_SIGNING_BYTES) != 0) {
-        sr_fingerprint(manifest->public_key, by);
-        sr_fingerprint(expect->public_key, wanted);
-        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %s", by, wanted);
+        sr_fingerprint(manifest->public_key, signer);
+        sr_fingerprint(expect->public_key, expected);
+        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %s", signer, expected);
     }
     if (expect->fingerprint != NULL &&
         !sr_fingerprint_matches(expect->fingerprint, manifest->public_key)) {
-        sr_fingerprint(manifest->public_key, by);
-        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %.80s", by,
+        sr_fingerprint(manifest->public_key, signer);
+        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %.80s", signer,
                           expect->fingerprint);
     }
     return SR_OK;
@@ -330,15 +330,15 @@ static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
                         const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
                         struct sr_err *err)
 {
-    char by[SR_FINGERPRINT_CHARS + 1];
+    char signer[SR_FINGERPRINT_CHARS + 1];
     for (size_t i = 0; i < key_count; i++) {
         if (memcmp(keys[i], key, SR_SIGNING_BYTES) == 0) {
             return SR_OK;
         }
     }
-    sr_fingerprint(key, by);
+    sr_fingerprint(key, signer);
     return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, which is not asked to prove",
-                      by);
+                      signer);
 }
 
 static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Strongroom__RestoreTestResult **ret,

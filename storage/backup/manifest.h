@@ -34,7 +34,7 @@
 
 /* Whether a text for people may have @byte after @before (0: none). Control characters are
  * forbidden, including those beyond ASCII that terminals understand. */
-bool sr_manifest_text_may_have(unsigned char before, unsigned char byte);
+bool sr_manifest_is_text_byte(unsigned char before, unsigned char byte);
 
 /* ---- Names under a target's prefix ---- */
 
@@ -72,8 +72,8 @@ struct sr_manifest_builder {
     ProtobufCBinaryData recovery_ids[SR_RECOVERY_KEYS_MAX];
     struct sr_archive_info info;
     ProtobufCBinaryData *groups;                        /* freed by sr_manifest_builder_close */
-    Strongroom__RetiredKey former[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
-    Strongroom__RetiredKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__RetiredKey previous_keys[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
+    Strongroom__RetiredKey *previous_key_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 /* Fill in what the archive says of itself: format, kind, ids, revisions, hashes, size, digests,
  * object name, and the key ids of @keyring. @digests and @keyring are borrowed until close. The caller

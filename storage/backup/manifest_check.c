@@ -112,7 +112,7 @@ static size_t find_link(const struct chain *chain, uint64_t sequence)
     return low < chain->count && chain->list[low]->body->sequence == sequence ? low : chain->count;
 }
 
-static int check_family(const struct chain *chain, struct sr_err *err)
+static int check_same_origin(const struct chain *chain, struct sr_err *err)
 {
     const struct sr_manifest *newest = chain->list[chain->count - 1];
     for (size_t i = 0; i + 1 < chain->count; i++) {
@@ -164,7 +164,7 @@ static void record_missing(struct chain *chain, uint64_t sequence)
 
 /* The manifest that @link names is missing. That is fine if it was pruned: then the older ones are
  * gone too, or are leftovers from before the oldest one that the newest manifest names. */
-static int miss(struct chain *chain, const Strongroom__ManifestLink *link, struct sr_err *err)
+static int handle_missing_link(struct chain *chain, const Strongroom__ManifestLink *link, struct sr_err *err)
 {
     uint64_t oldest = chain->list[chain->count - 1]->body->oldest_sequence;
     if (oldest != 0 && link->sequence < oldest) {
@@ -191,7 +191,7 @@ static int walk_incrementals(struct chain *chain, struct sr_err *err)
         const Strongroom__ManifestLink *link = from->body->previous;
         size_t before = find_link(chain, link->sequence);
         if (before == chain->count) {
-            return miss(chain, link, err);
+            return handle_missing_link(chain, link, err);
         }
         int status = follow(chain, from, link, before, err);
         if (status != SR_OK) {
@@ -248,7 +248,7 @@ int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_m
         return sr_err_set(err, SR_NOT_FOUND, "there is no manifest");
     }
     qsort(list, count, sizeof(*list), by_sequence);
-    int status = check_family(&chain, err);
+    int status = check_same_origin(&chain, err);
     if (status != SR_OK) {
         return status;
     }

@@ -10,7 +10,7 @@
 #include "proto/limits.h"
 #include "storage/keys/curves.h"
 
-static int wrong(struct sr_err *err, const char *what)
+static int invalid(struct sr_err *err, const char *what)
 {
     return sr_err_set(err, SR_INVALID, "%s", what);
 }
@@ -44,7 +44,7 @@ static bool is_name(const char *name, size_t max)
 
 /* Refuse the first 32 characters, delete, and those from U+0080 to U+009F, which some terminals
  * read as single bytes. */
-bool sr_manifest_text_may_have(unsigned char before, unsigned char byte)
+bool sr_manifest_is_text_byte(unsigned char before, unsigned char byte)
 {
     bool is_second = byte >= 0x80 && byte < 0xa0;
     return byte >= ' ' && byte != 0x7f && !(is_second && (before < 0x80 || before == 0xc2));
@@ -57,7 +57,7 @@ static bool is_text(const char *text)
     unsigned char before = 0;
     for (size_t i = 0; i < size; i++) {
         unsigned char byte = (unsigned char)text[i];
-        if (!sr_manifest_text_may_have(before, byte)) {
+        if (!sr_manifest_is_text_byte(before, byte)) {
             return false;
         }
         before = byte;
@@ -79,10 +79,10 @@ static int check_format(uint32_t format, uint32_t incompatible, struct sr_err *e
 static int check_names(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
     if (!is_name(manifest->target, SR_BACKUP_NAME_BYTES_MAX)) {
-        return wrong(err, "it names no target");
+        return invalid(err, "it names no target");
     }
     if (!is_text(manifest->cluster_name) || !is_text(manifest->region)) {
-        return wrong(err, "the cluster's name or the region is no text");
+        return invalid(err, "the cluster's name or the region is no text");
     }
     return SR_OK;
 }
@@ -91,19 +91,19 @@ static int check_revisions(const Strongroom__Manifest *manifest, struct sr_err *
 {
     bool full = manifest->kind == SR_ARCHIVE_FULL;
     if (!full && manifest->kind != SR_ARCHIVE_INCREMENTAL) {
-        return wrong(err, "it is of an unknown kind");
+        return invalid(err, "it is of an unknown kind");
     }
     if (manifest->until_revision < 1 || manifest->since_revision < 0 ||
         manifest->since_revision > manifest->until_revision ||
         (full && manifest->since_revision != 0)) {
-        return wrong(err, "its revisions are impossible");
+        return invalid(err, "its revisions are impossible");
     }
     if ((full && (manifest->base_archive_id.len != 0 || manifest->oldest_sequence != 0)) ||
         (!full && manifest->n_kept != 0) || manifest->oldest_sequence > manifest->sequence) {
-        return wrong(err, "it says what belongs to another kind");
+        return invalid(err, "it says what belongs to another kind");
     }
     if (manifest->started_ms > manifest->finished_ms) {
-        return wrong(err, "it ended before it began");
+        return invalid(err, "it ended before it began");
     }
     return SR_OK;
 }
@@ -114,16 +114,16 @@ static int check_object(const Strongroom__Manifest *manifest, struct sr_err *err
     if (!sr_object_parse(manifest->object, &parts) || parts.type != SR_OBJECT_ARCHIVE ||
         parts.cluster_id != manifest->cluster_id || (uint32_t)parts.kind != manifest->kind ||
         parts.sequence != manifest->sequence || parts.revision != manifest->until_revision) {
-        return wrong(err, "its object has a name that is not its own");
+        return invalid(err, "its object has a name that is not its own");
     }
     uint64_t groups = manifest->size / SR_ARCHIVE_GROUP_BYTES +
                       (manifest->size % SR_ARCHIVE_GROUP_BYTES > 0 ? 1 : 0);
     if (manifest->size == 0 || manifest->n_groups != groups || groups > SR_MANIFEST_GROUPS_MAX) {
-        return wrong(err, "the size and the digests of its object do not fit");
+        return invalid(err, "the size and the digests of its object do not fit");
     }
     for (size_t i = 0; i < manifest->n_groups; i++) {
         if (!is_hash(&manifest->groups[i])) {
-            return wrong(err, "a digest of its object has a wrong length");
+            return invalid(err, "a digest of its object has a wrong length");
         }
     }
     return SR_OK;
@@ -136,16 +136,16 @@ static int check_hashes(const Strongroom__Manifest *manifest, struct sr_err *err
         !is_hash(&manifest->content_hash) ||
         manifest->audit_hash.len != (manifest->audit_until > 0 ? SR_AUDIT_HASH_BYTES : 0) ||
         !is_hash(&manifest->sha256)) {
-        return wrong(err, "a hash or an id is missing or has a wrong length");
+        return invalid(err, "a hash or an id is missing or has a wrong length");
     }
     if (manifest->wrapping_key_id.len + manifest->n_recovery_key_ids == 0 ||
         (manifest->wrapping_key_id.len != 0 && manifest->wrapping_key_id.len != SR_KEY_ID_BYTES) ||
         manifest->n_recovery_key_ids > SR_RECOVERY_KEYS_MAX) {
-        return wrong(err, "it does not say who can open the archive");
+        return invalid(err, "it does not say who can open the archive");
     }
     for (size_t i = 0; i < manifest->n_recovery_key_ids; i++) {
         if (manifest->recovery_key_ids[i].len != SR_KEY_ID_BYTES) {
-            return wrong(err, "the id of a recovery key has a wrong length");
+            return invalid(err, "the id of a recovery key has a wrong length");
         }
     }
     return SR_OK;
@@ -156,7 +156,7 @@ static int check_links(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
     uint64_t before = 0;
     if (manifest->n_kept > SR_MANIFEST_KEPT_MAX) {
-        return wrong(err, "it names too many earlier ones");
+        return invalid(err, "it names too many earlier ones");
     }
     for (size_t i = 0; i <= manifest->n_kept; i++) {
         const Strongroom__ManifestLink *link =
@@ -166,27 +166,27 @@ static int check_links(const Strongroom__Manifest *manifest, struct sr_err *err)
         }
         if (link == NULL || link->sequence <= before || link->sequence >= manifest->sequence ||
             !is_hash(&link->sha256)) {
-            return wrong(err, "the earlier ones that it names are not in order");
+            return invalid(err, "the earlier ones that it names are not in order");
         }
         before = link->sequence;
     }
     return SR_OK;
 }
 
-static int check_former(const Strongroom__Manifest *manifest, struct sr_err *err)
+static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
-    bool good = manifest->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
+    bool is_valid = manifest->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
                 is_hash_or_none(&manifest->incremental_sha256) &&
                 (manifest->incremental_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
-    for (size_t i = 0; good && i < manifest->n_retired_keys; i++) {
-        good = manifest->retired_keys[i]->public_key.len == SR_SIGNING_BYTES &&
+    for (size_t i = 0; is_valid && i < manifest->n_retired_keys; i++) {
+        is_valid = manifest->retired_keys[i]->public_key.len == SR_SIGNING_BYTES &&
                manifest->retired_keys[i]->signature.len == SR_SIGNATURE_BYTES;
     }
-    for (size_t i = 0; good && i < manifest->n_renamed_sha256; i++) {
-        good = manifest->kind == SR_ARCHIVE_FULL && i < SR_BACKUP_RENAMED_MAX &&
+    for (size_t i = 0; is_valid && i < manifest->n_renamed_sha256; i++) {
+        is_valid = manifest->kind == SR_ARCHIVE_FULL && i < SR_BACKUP_RENAMED_MAX &&
                manifest->renamed_sha256[i].len == SR_MANIFEST_HASH_BYTES;
     }
-    return good ? SR_OK : wrong(err, "what it says of keys and changes before is impossible");
+    return is_valid ? SR_OK : invalid(err, "what it says of keys and changes before is impossible");
 }
 
 int sr_manifest_validate(const Strongroom__Manifest *manifest, struct sr_err *err)
@@ -207,7 +207,7 @@ int sr_manifest_validate(const Strongroom__Manifest *manifest, struct sr_err *er
     if (status == SR_OK) {
         status = check_links(manifest, err);
     }
-    return status == SR_OK ? check_former(manifest, err) : status;
+    return status == SR_OK ? check_previous_keys(manifest, err) : status;
 }
 
 int sr_test_result_validate(const Strongroom__RestoreTestResult *result, struct sr_err *err)
@@ -218,14 +218,14 @@ int sr_test_result_validate(const Strongroom__RestoreTestResult *result, struct 
     }
     if (!is_name(result->target, SR_BACKUP_NAME_BYTES_MAX) || !is_text(result->tester) ||
         !is_text(result->reason) || result->cluster_id == 0 || result->sequence == 0) {
-        return wrong(err, "it does not say what was proven, and by whom");
+        return invalid(err, "it does not say what was proven, and by whom");
     }
     if (result->archive_id.len != SR_ARCHIVE_ID_BYTES || !is_hash(&result->manifest_sha256) ||
         !is_hash_or_none(&result->state_hash)) {
-        return wrong(err, "a hash or an id is missing or has a wrong length");
+        return invalid(err, "a hash or an id is missing or has a wrong length");
     }
     if (result->started_ms > result->finished_ms || (!result->success && result->reason[0] == 0)) {
-        return wrong(err, "it ended before it began, or failed without a reason");
+        return invalid(err, "it ended before it began, or failed without a reason");
     }
     return SR_OK;
 }

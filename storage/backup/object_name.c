@@ -21,12 +21,12 @@ void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                    folder_of(kind));
 }
 
-/* Write @number with at least @least digits. Returns the end of them. */
-static char *put_number(char *at, uint64_t number, unsigned base, size_t least)
+/* Write @number with at least @min_digits digits. Returns the end of them. */
+static char *put_number(char *at, uint64_t number, unsigned base, size_t min_digits)
 {
     char digits[20];
     size_t count = 0;
-    for (; number > 0 || count < least; number /= base) {
+    for (; number > 0 || count < min_digits; number /= base) {
         digits[count++] = "0123456789abcdef"[number % base];
     }
     while (count > 0) {
@@ -56,7 +56,7 @@ void sr_test_result_name(uint64_t cluster_id, uint64_t sequence, char ret_name[S
 
 /* ---- Parsing ---- */
 
-static bool take_text(const char **at, const char *text)
+static bool parse_literal(const char **at, const char *text)
 {
     const char *next = *at;
     for (; *text != 0; text++, next++) {
@@ -76,31 +76,31 @@ static unsigned digit_of(char character)
                                                   : 16;
 }
 
-/* Read between @least and @most digits, as many as there are. */
-static inline bool take_number(const char **at, unsigned base, size_t least, size_t most,
+/* Read between @min_digits and @max_digits digits, as many as there are. */
+static inline bool parse_number(const char **at, unsigned base, size_t min_digits, size_t max_digits,
                                uint64_t *ret)
 {
     const char *text = *at;
     uint64_t number = 0;
     size_t count = 0;
-    for (; count < most && digit_of(text[count]) < base; count++) {
+    for (; count < max_digits && digit_of(text[count]) < base; count++) {
         number = number * base + digit_of(text[count]);
     }
     *at = text + count;
     *ret = number;
-    return count >= least;
+    return count >= min_digits;
 }
 
-static bool take_kind(const char **at, enum sr_archive_kind *ret)
+static bool parse_kind(const char **at, enum sr_archive_kind *ret)
 {
-    *ret = take_text(at, "/snapshots/") ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL;
-    return *ret == SR_ARCHIVE_FULL || take_text(at, "/changes/");
+    *ret = parse_literal(at, "/snapshots/") ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL;
+    return *ret == SR_ARCHIVE_FULL || parse_literal(at, "/changes/");
 }
 
-static bool take_type(const char **at, enum sr_object_type *ret)
+static bool parse_type(const char **at, enum sr_object_type *ret)
 {
-    *ret = take_text(at, ".sra") ? SR_OBJECT_ARCHIVE : SR_OBJECT_MANIFEST;
-    return *ret == SR_OBJECT_ARCHIVE || take_text(at, ".srm");
+    *ret = parse_literal(at, ".sra") ? SR_OBJECT_ARCHIVE : SR_OBJECT_MANIFEST;
+    return *ret == SR_OBJECT_ARCHIVE || parse_literal(at, ".srm");
 }
 
 /* Accepts exactly the names that sr_object_name makes. */
@@ -108,10 +108,10 @@ bool sr_object_parse(const char *name, struct sr_object_parts *ret)
 {
     struct sr_object_parts parts = {0};
     uint64_t revision = 0;
-    if (!take_number(&name, 16, 16, 16, &parts.cluster_id) || !take_kind(&name, &parts.kind) ||
-        !take_number(&name, 10, 10, 10, &parts.sequence) || !take_text(&name, "-") ||
-        *name == '0' || !take_number(&name, 10, 1, 19, &revision) ||
-        !take_type(&name, &parts.type) || *name != 0 || parts.sequence == 0 ||
+    if (!parse_number(&name, 16, 16, 16, &parts.cluster_id) || !parse_kind(&name, &parts.kind) ||
+        !parse_number(&name, 10, 10, 10, &parts.sequence) || !parse_literal(&name, "-") ||
+        *name == '0' || !parse_number(&name, 10, 1, 19, &revision) ||
+        !parse_type(&name, &parts.type) || *name != 0 || parts.sequence == 0 ||
         revision > INT64_MAX) {
         return false;
     }

@@ -11,7 +11,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
-struct running {
+struct pool {
     const struct sr_parallel *parallel;
     size_t count;
     pthread_mutex_t lock; /* all below */
@@ -21,7 +21,7 @@ struct running {
 };
 
 struct worker {
-    struct running *running;
+    struct pool *pool;
     struct sr_target *target;
     pthread_t thread;
 };
@@ -32,60 +32,60 @@ static bool is_stopped(const struct sr_parallel *parallel)
 }
 
 /* Give the next index to the calling thread. False: there is none. */
-static bool begin_next(struct running *running, size_t *ret_index)
+static bool next_index(struct pool *pool, size_t *ret_index)
 {
-    pthread_mutex_lock(&running->lock);
-    bool goes_on = running->next < running->count && running->failed == running->count &&
-                   !is_stopped(running->parallel);
-    if (goes_on) {
-        *ret_index = running->next++;
+    pthread_mutex_lock(&pool->lock);
+    bool has_next = pool->next < pool->count && pool->failed == pool->count &&
+                   !is_stopped(pool->parallel);
+    if (has_next) {
+        *ret_index = pool->next++;
     }
-    pthread_mutex_unlock(&running->lock);
-    return goes_on;
+    pthread_mutex_unlock(&pool->lock);
+    return has_next;
 }
 
-static void fail_all(struct running *running, size_t index, const struct sr_err *err)
+static void record_failure(struct pool *pool, size_t index, const struct sr_err *err)
 {
-    pthread_mutex_lock(&running->lock);
-    if (index < running->failed) {
-        running->failed = index;
-        running->err = *err;
+    pthread_mutex_lock(&pool->lock);
+    if (index < pool->failed) {
+        pool->failed = index;
+        pool->err = *err;
     }
-    pthread_mutex_unlock(&running->lock);
+    pthread_mutex_unlock(&pool->lock);
 }
 
 static void *work(void *arg)
 {
     const struct worker *worker = arg;
-    struct running *running = worker->running;
-    const struct sr_parallel *parallel = running->parallel;
+    struct pool *pool = worker->pool;
+    const struct sr_parallel *parallel = pool->parallel;
     size_t index = 0;
-    while (begin_next(running, &index)) {
+    while (next_index(pool, &index)) {
         struct sr_err err = {0};
         int status = parallel->call(parallel->arg, worker->target, index, &err);
         if (status != SR_OK) {
             err.status = status;
-            fail_all(running, index, &err);
+            record_failure(pool, index, &err);
         }
     }
     return NULL;
 }
 
 /* The caller's thread works too. If the system refuses more threads, the work only takes longer. */
-static void work_together(struct running *running)
+static void run_workers(struct pool *pool)
 {
-    const struct sr_targets *targets = &running->parallel->targets;
-    size_t wanted = targets->count < running->count ? targets->count : running->count;
-    struct worker *workers = sr_calloc(wanted + 1, sizeof(*workers));
+    const struct sr_targets *targets = &pool->parallel->targets;
+    size_t worker_count = targets->count < pool->count ? targets->count : pool->count;
+    struct worker *workers = sr_calloc(worker_count + 1, sizeof(*workers));
     size_t count = 0;
-    for (size_t i = 0; i < wanted; i++) {
-        workers[i] = (struct worker){.running = running, .target = targets->list[i]};
+    for (size_t i = 0; i < worker_count; i++) {
+        workers[i] = (struct worker){.pool = pool, .target = targets->list[i]};
     }
-    while (count + 1 < wanted &&
+    while (count + 1 < worker_count &&
            pthread_create(&workers[count + 1].thread, NULL, work, &workers[count + 1]) == 0) {
         count++;
     }
-    if (wanted > 0) {
+    if (worker_count > 0) {
         work(&workers[0]);
     }
     for (size_t i = 1; i <= count; i++) {
@@ -97,16 +97,16 @@ static void work_together(struct running *running)
 int sr_parallel_run(const struct sr_parallel *parallel, size_t count, size_t *ret_failed,
                     struct sr_err *err)
 {
-    struct running running = {
+    struct pool pool = {
         .parallel = parallel, .count = count, .lock = PTHREAD_MUTEX_INITIALIZER, .failed = count};
     sr_check(parallel->targets.count > 0);
-    work_together(&running);
-    pthread_mutex_destroy(&running.lock);
+    run_workers(&pool);
+    pthread_mutex_destroy(&pool.lock);
     if (ret_failed != NULL) {
-        *ret_failed = running.failed;
+        *ret_failed = pool.failed;
     }
-    if (running.failed < count) {
-        return sr_err_set(err, running.err.status, "%s", running.err.text);
+    if (pool.failed < count) {
+        return sr_err_set(err, pool.err.status, "%s", pool.err.text);
     }
-    return running.next == count ? SR_OK : sr_err_set(err, SR_CLOSED, "it is to stop");
+    return pool.next == count ? SR_OK : sr_err_set(err, SR_CLOSED, "it is to stop");
 }

@@ -35,38 +35,38 @@ uint64_t sr_plan_time(const struct sr_manifest *manifest)
 
 /* ---- Full backups ---- */
 
-static bool take_full(struct sr_planning *planning, struct sr_manifest *manifest)
+static bool add_full(struct sr_planner *planner, struct sr_manifest *manifest)
 {
-    planning->plan->full[planning->plan->full_count++] = manifest;
+    planner->plan->full[planner->plan->full_count++] = manifest;
     return true;
 }
 
-static int reject_all(const struct sr_planning *planning, struct sr_err *err)
+static int reject_all(const struct sr_planner *planner, struct sr_err *err)
 {
-    const struct sr_err *why =
-        planning->unreadable.status != SR_OK ? &planning->unreadable : &planning->foreign;
-    if (why->status != SR_OK) {
-        return sr_err_set(err, why->status, "%s", why->text);
+    const struct sr_err *cause =
+        planner->unreadable.status != SR_OK ? &planner->unreadable : &planner->foreign;
+    if (cause->status != SR_OK) {
+        return sr_err_set(err, cause->status, "%s", cause->text);
     }
     return sr_err_set(err, SR_NOT_FOUND, "%s: there is no snapshot of cluster %016" PRIx64,
-                      sr_target_title(planning->target), planning->plan->cluster_id);
+                      sr_target_title(planner->target), planner->plan->cluster_id);
 }
 
-static int open_full(struct sr_planning *planning, struct sr_err *err)
+static int open_full(struct sr_planner *planner, struct sr_err *err)
 {
-    struct sr_plan *plan = planning->plan;
-    plan->full = sr_calloc(planning->full_count + 1, sizeof(struct sr_manifest *));
-    int status = sr_plan_open_each(planning, planning->full, planning->full_count, take_full, err);
+    struct sr_plan *plan = planner->plan;
+    plan->full = sr_calloc(planner->full_count + 1, sizeof(struct sr_manifest *));
+    int status = sr_plan_open_each(planner, planner->full, planner->full_count, add_full, err);
     if (status == SR_OK) {
-        status = sr_plan_choose_signer(planning, plan->full, plan->full_count, err);
+        status = sr_plan_choose_signer(planner, plan->full, plan->full_count, err);
     }
     if (status == SR_OK) {
-        plan->full_count = sr_plan_believe(planning, plan->full, plan->full_count);
+        plan->full_count = sr_plan_filter_trusted(planner, plan->full, plan->full_count);
     }
     if (status == SR_OK && plan->full_count == 0) {
-        return reject_all(planning, err);
+        return reject_all(planner, err);
     }
-    return status == SR_OK ? sr_plan_chain(planning, plan->full, plan->full_count, false, err)
+    return status == SR_OK ? sr_plan_chain(planner, plan->full, plan->full_count, false, err)
                            : status;
 }
 
@@ -74,33 +74,33 @@ static int open_full(struct sr_planning *planning, struct sr_err *err)
 
 /* Whether no more archives are needed. With a time bound, the next one may still have changes from
  * the same millisecond. */
-static bool is_done(const struct sr_planning *planning)
+static bool is_done(const struct sr_planner *planner)
 {
-    return sr_plan_is_enough(planning) &&
-           (planning->options->time_ms == 0 || planning->reached_ms > planning->options->time_ms);
+    return sr_plan_reaches_bound(planner) &&
+           (planner->options->time_ms == 0 || planner->reached_ms > planner->options->time_ms);
 }
 
 /* Whether to read on after @manifest. With a time bound, one later time is not enough to stop,
  * because its clock may have been fast. */
-static bool goes_on(struct sr_planning *planning, const struct sr_manifest *manifest)
+static bool should_read_more(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
-    const struct sr_restore_options *options = planning->options;
+    const struct sr_restore_options *options = planner->options;
     if (options->time_ms == 0) {
         return options->revision == 0 || manifest->body->until_revision < options->revision;
     }
-    planning->beyond = sr_plan_time(manifest) > options->time_ms ? planning->beyond + 1 : 0;
-    return planning->beyond <= LOOK_AHEAD;
+    planner->past_bound = sr_plan_time(manifest) > options->time_ms ? planner->past_bound + 1 : 0;
+    return planner->past_bound <= LOOK_AHEAD;
 }
 
 /* @manifest is by another signer. If the caller asked for a signer, skip it; otherwise stop. */
-static bool take_from_stranger(struct sr_planning *planning, struct sr_manifest *manifest)
+static bool handle_unknown_signer(struct sr_planner *planner, struct sr_manifest *manifest)
 {
-    bool is_asked_for = planning->options->public_key != NULL || planning->options->signed_by != NULL;
-    if (is_asked_for) {
-        sr_plan_pass_over(planning, manifest);
+    bool is_signer_pinned = planner->options->public_key != NULL || planner->options->signed_by != NULL;
+    if (is_signer_pinned) {
+        sr_plan_skip(planner, manifest);
         return true;
     }
-    (void)sr_plan_reject_unknown_signer(planning, manifest, &planning->stranger);
+    (void)sr_plan_reject_unknown_signer(planner, manifest, &planner->unknown_signer);
     sr_manifest_free(manifest);
     return false;
 }
@@ -108,24 +108,24 @@ static bool take_from_stranger(struct sr_planning *planning, struct sr_manifest 
 /* Take the next incremental manifest. If the last one that is needed is not trusted yet, read on:
  * later trusted manifests may name it. If it stays untrusted, another one that begins before its
  * end may take its place. */
-static bool add_incremental(struct sr_planning *planning, struct sr_manifest *manifest)
+static bool add_incremental(struct sr_planner *planner, struct sr_manifest *manifest)
 {
-    struct sr_plan *plan = planning->plan;
-    if (sr_plan_by(planning, manifest) == SR_PLAN_BY_STRANGER) {
-        return take_from_stranger(planning, manifest);
+    struct sr_plan *plan = planner->plan;
+    if (sr_plan_signer(planner, manifest) == SR_PLAN_SIGNER_UNKNOWN) {
+        return handle_unknown_signer(planner, manifest);
     }
-    if (planning->is_vouching && manifest->body->since_revision >= planning->needed_revision) {
-        return sr_plan_vouch(planning, manifest);
+    if (planner->is_linking && manifest->body->since_revision >= planner->needed_revision) {
+        return sr_plan_add_link(planner, manifest);
     }
     plan->incrementals[plan->incremental_count++] = manifest;
-    if (!planning->is_vouching && goes_on(planning, manifest)) {
+    if (!planner->is_linking && should_read_more(planner, manifest)) {
         return true;
     }
-    if (!planning->is_vouching) {
-        planning->needed_revision = manifest->body->until_revision;
+    if (!planner->is_linking) {
+        planner->needed_revision = manifest->body->until_revision;
     }
-    planning->is_vouching = !sr_plan_is_believed(planning, manifest);
-    return planning->is_vouching;
+    planner->is_linking = !sr_plan_is_trusted(planner, manifest);
+    return planner->is_linking;
 }
 
 /* Whether @manifest has something that @plan lacks: revisions, or only entries of the audit log. */
@@ -138,36 +138,36 @@ static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manif
 }
 
 /* Open the incremental backups after the full one, up to the bound. */
-static int open_incrementals(struct sr_planning *planning, struct sr_err *err)
+static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
 {
-    struct sr_plan *plan = planning->plan;
+    struct sr_plan *plan = planner->plan;
     size_t first = 0;
     int status = SR_OK;
-    plan->incrementals = sr_calloc(planning->incremental_count + 1, sizeof(struct sr_manifest *));
+    plan->incrementals = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
     /* The audit log grows without revisions. */
-    int64_t had = planning->from_revision - (sr_plan_base(plan)->body->audit_until > 0);
-    while (first < planning->incremental_count && planning->incrementals[first].revision <= had) {
+    int64_t covered = planner->from_revision - (sr_plan_base(plan)->body->audit_until > 0);
+    while (first < planner->incremental_count && planner->incrementals[first].revision <= covered) {
         first++;
     }
-    if (!is_done(planning)) {
-        status = sr_plan_open_each(planning, planning->incrementals + first,
-                                   planning->incremental_count - first, add_incremental, err);
+    if (!is_done(planner)) {
+        status = sr_plan_open_each(planner, planner->incrementals + first,
+                                   planner->incremental_count - first, add_incremental, err);
     }
-    if (status == SR_OK && planning->stranger.status != SR_OK) {
-        status = sr_err_set(err, planning->stranger.status, "%s", planning->stranger.text);
+    if (status == SR_OK && planner->unknown_signer.status != SR_OK) {
+        status = sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
     }
     if (status == SR_OK) {
-        sr_plan_hear_vouchers(planning);
-        plan->incremental_count = sr_plan_believe(planning, plan->incrementals, plan->incremental_count);
+        sr_plan_resolve_links(planner);
+        plan->incremental_count = sr_plan_filter_trusted(planner, plan->incrementals, plan->incremental_count);
     }
     return status;
 }
 
 /* Check the chain of the incremental backups after the full one. Those before it were read for
  * their times, and some of them may be gone. */
-static int check_incrementals(struct sr_planning *planning, struct sr_err *err)
+static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
 {
-    const struct sr_plan *plan = planning->plan;
+    const struct sr_plan *plan = planner->plan;
     size_t first = 0;
     while (first < plan->incremental_count && !is_ahead(plan, plan->incrementals[first])) {
         first++;
@@ -178,28 +178,28 @@ static int check_incrementals(struct sr_planning *planning, struct sr_err *err)
     }
     struct sr_manifest **list =
         sr_memdup(plan->incrementals + first, count * sizeof(struct sr_manifest *)); /* it is sorted */
-    bool has_older = planning->incrementals[0].revision <= plan->revision;
-    int status = sr_plan_chain(planning, list, count, has_older, err);
+    bool has_older = planner->incrementals[0].revision <= plan->revision;
+    int status = sr_plan_chain(planner, list, count, has_older, err);
     sr_free(list);
     return status;
 }
 
 /* Add one step. With a time bound, an archive from a wrong clock is used completely or not at
  * all. */
-static void add_step(struct sr_planning *planning, size_t at)
+static void add_step(struct sr_planner *planner, size_t at)
 {
-    struct sr_plan *plan = planning->plan;
-    uint64_t until_ms = planning->options->time_ms;
-    const struct sr_plan_when *when = &planning->times[at];
-    bool is_later = until_ms != 0 && when->latest_ms > until_ms;
-    if (is_later && when->is_doubted) {
-        planning->reached_ms = UINT64_MAX;
+    struct sr_plan *plan = planner->plan;
+    uint64_t until_ms = planner->options->time_ms;
+    const struct sr_plan_timestamp *timestamp = &planner->times[at];
+    bool is_later = until_ms != 0 && timestamp->latest_ms > until_ms;
+    if (is_later && timestamp->is_unreliable) {
+        planner->reached_ms = UINT64_MAX;
         return;
     }
-    if (when->latest_ms > planning->reached_ms) { /* clocks are never quite the same */
-        planning->reached_ms = when->latest_ms;
+    if (timestamp->latest_ms > planner->reached_ms) { /* clocks are never quite the same */
+        planner->reached_ms = timestamp->latest_ms;
     }
-    plan->last_until_ms = is_later ? until_ms - when->behind_ms : 0;
+    plan->last_until_ms = is_later ? until_ms - timestamp->skew_ms : 0;
     uint64_t audit_until = sr_plan_last(plan)->body->audit_until;
     if (plan->incrementals[at]->body->audit_since > audit_until) {
         sr_plan_warn(plan,
@@ -212,83 +212,83 @@ static void add_step(struct sr_planning *planning, size_t at)
 }
 
 /* Add incremental backups as long as they follow each other. */
-static struct sr_plan_gap walk(struct sr_planning *planning)
+static struct sr_plan_gap walk(struct sr_planner *planner)
 {
-    struct sr_plan *plan = planning->plan;
+    struct sr_plan *plan = planner->plan;
     struct sr_plan_gap gap = {0};
-    for (size_t i = 0; i < plan->incremental_count && !is_done(planning); i++) {
-        const struct sr_manifest *one = plan->incrementals[i];
-        if (!is_ahead(plan, one)) {
+    for (size_t i = 0; i < plan->incremental_count && !is_done(planner); i++) {
+        const struct sr_manifest *candidate = plan->incrementals[i];
+        if (!is_ahead(plan, candidate)) {
             continue;
         }
-        if (one->body->since_revision > plan->revision) {
+        if (candidate->body->since_revision > plan->revision) {
             if (gap.until == 0) {
-                gap = (struct sr_plan_gap){plan->revision, one->body->since_revision};
+                gap = (struct sr_plan_gap){plan->revision, candidate->body->since_revision};
             }
             continue;
         }
         gap = (struct sr_plan_gap){0};
-        add_step(planning, i);
+        add_step(planner, i);
     }
     return gap;
 }
 
 /* ---- The plan ---- */
 
-static int make(struct sr_planning *planning, struct sr_err *err)
+static int build_plan(struct sr_planner *planner, struct sr_err *err)
 {
-    struct sr_plan *plan = planning->plan;
+    struct sr_plan *plan = planner->plan;
     struct sr_plan_gap gap = {0};
-    int status = sr_plan_list(planning, err);
+    int status = sr_plan_list(planner, err);
     if (status == SR_OK) {
-        status = open_full(planning, err);
+        status = open_full(planner, err);
     }
     if (status == SR_OK) {
-        status = sr_plan_choose_base(planning, err);
+        status = sr_plan_choose_base(planner, err);
     }
     if (status == SR_OK) {
-        status = open_incrementals(planning, err);
+        status = open_incrementals(planner, err);
     }
     if (status == SR_OK) {
-        sr_plan_judge_clocks(planning);
-        sr_plan_choose_base_again(planning);
-        status = check_incrementals(planning, err);
+        sr_plan_correct_clocks(planner);
+        sr_plan_revise_base(planner);
+        status = check_incrementals(planner, err);
     }
     if (status == SR_OK) {
-        gap = walk(planning);
-        status = sr_plan_look_at_newest(planning, err);
+        gap = walk(planner);
+        status = sr_plan_find_newest(planner, err);
     }
     if (status == SR_OK) {
-        status = sr_plan_check(planning, gap, err);
+        status = sr_plan_check(planner, gap, err);
     }
     for (size_t i = 0; i < plan->step_count; i++) {
         plan->bytes += plan->steps[i]->body->size;
     }
-    return sr_plan_blame_unreadable(planning, status, err);
+    return sr_plan_explain_unreadable(planner, status, err);
 }
 
-int sr_plan_make_with(struct sr_targets targets, const struct sr_restore_options *options,
+int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
                       struct sr_plan **ret, struct sr_err *err)
 {
     sr_check(options->revision == 0 || options->time_ms == 0);
-    struct sr_planning planning = {.targets = targets,
+    struct sr_planner planner = {.targets = targets,
                                    .target = targets.list[0],
                                    .options = options,
                                    .plan = sr_zalloc(sizeof(struct sr_plan))};
-    planning.plan->until_revision = options->revision;
-    planning.plan->until_ms = options->time_ms;
-    int status = make(&planning, err);
-    sr_buf_close(&planning.listed);
-    sr_plan_signer_close(&planning);
-    sr_free(planning.times);
-    *ret = planning.plan;
+    planner.plan->until_revision = options->revision;
+    planner.plan->until_ms = options->time_ms;
+    int status = build_plan(&planner, err);
+    sr_buf_close(&planner.listed);
+    sr_plan_signer_close(&planner);
+    sr_free(planner.times);
+    *ret = planner.plan;
     return status;
 }
 
-int sr_plan_make(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
+int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
                  struct sr_err *err)
 {
-    return sr_plan_make_with((struct sr_targets){&target, 1}, options, ret, err);
+    return sr_plan_create_parallel((struct sr_targets){&target, 1}, options, ret, err);
 }
 
 void sr_plan_free(struct sr_plan *plan)
@@ -356,9 +356,9 @@ int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_publi
             continue;
         }
         for (size_t k = 0; k < body->n_recovery_key_ids && k < SR_RECOVERY_KEYS_MAX; k++) {
-            char one[2 * SR_KEY_ID_BYTES + 1];
-            id_text(body->recovery_key_ids[k].data, one);
-            snprintf(others + strlen(others), sizeof(others) - strlen(others), " %s", one);
+            char candidate[2 * SR_KEY_ID_BYTES + 1];
+            id_text(body->recovery_key_ids[k].data, candidate);
+            snprintf(others + strlen(others), sizeof(others) - strlen(others), " %s", candidate);
         }
         id_text(key->id, own);
         return sr_err_set(err, SR_KEY, "%s is not sealed for recovery key %s, but for%s",

@@ -35,7 +35,7 @@
 #define SR_PLAN_WARNINGS_MAX    64
 
 /* An archive that is known to be damaged. */
-struct sr_plan_without {
+struct sr_plan_exclusion {
     enum sr_archive_kind kind;
     uint64_t sequence;
 };
@@ -52,8 +52,8 @@ struct sr_restore_options {
     int64_t revision_min;      /* this revision is known to be backed up; less is stale */
     uint64_t sequence;         /* start with this full backup */
     bool salvage;
-    const struct sr_plan_without *without; /* with salvage: treated as if they were not there */
-    size_t without_count;
+    const struct sr_plan_exclusion *excluded; /* with salvage: treated as if they were not there */
+    size_t excluded_count;
 };
 
 struct sr_plan_cluster {
@@ -75,9 +75,9 @@ struct sr_plan {
     size_t full_count;
     struct sr_manifest **incrementals; /* incremental backups that were read, by revision */
     size_t incremental_count;
-    int64_t reach_revision;              /* the last revision that the target has */
-    uint64_t reach_ms;                   /* when it was written; 0: not known */
-    char reach_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
+    int64_t newest_revision;              /* the last revision that the target has */
+    uint64_t newest_ms;                   /* when it was written; 0: not known */
+    char newest_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
 
     /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
      * point into the lists above. */
@@ -93,7 +93,7 @@ struct sr_plan {
     char *warnings[SR_PLAN_WARNINGS_MAX];
     size_t warning_count;
     size_t warnings_dropped; /* this many more had no room */
-    size_t left_out;   /* with salvage: manifests that were refused */
+    size_t rejected;   /* with salvage: manifests that were refused */
     size_t unreadable; /* manifests that the target refuses to return */
     size_t foreign;    /* manifests by other signers, or for other targets */
 };
@@ -103,11 +103,11 @@ struct sr_plan {
  * SR_NOT_FOUND: nothing is there, or nothing reaches the bound. SR_INVALID: there are several
  * clusters. SR_CORRUPT, SR_REJECTED, SR_FORMAT: see storage/backup/manifest.h. Any other status
  * comes from the target. */
-int sr_plan_make(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
+int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
                  struct sr_err *err);
 /* The same with several connections to one place. Each has a thread and fetches manifests at the
  * same time. */
-int sr_plan_make_with(struct sr_targets targets, const struct sr_restore_options *options,
+int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
                       struct sr_plan **ret, struct sr_err *err);
 void sr_plan_free(struct sr_plan *plan); /* NULL is fine */
 

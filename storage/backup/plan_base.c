@@ -20,17 +20,17 @@
         0                                                                                          \
     }
 
-static bool may_begin_with(const struct sr_restore_options *options, const struct sr_manifest *manifest)
+static bool is_eligible_base(const struct sr_restore_options *options, const struct sr_manifest *manifest)
 {
     return (options->sequence == 0 || manifest->body->sequence == options->sequence) &&
            (options->revision == 0 || manifest->body->until_revision <= options->revision) &&
            (options->time_ms == 0 || sr_plan_time(manifest) <= options->time_ms);
 }
 
-static int reject_base(const struct sr_planning *planning, struct sr_err *err)
+static int reject_base(const struct sr_planner *planner, struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
-    const struct sr_manifest *oldest = planning->plan->full[0];
+    const struct sr_restore_options *options = planner->options;
+    const struct sr_manifest *oldest = planner->plan->full[0];
     if (options->sequence != 0) {
         return sr_err_set(err, SR_NOT_FOUND, "snapshot %" PRIu64 " is not there", options->sequence);
     }
@@ -42,25 +42,25 @@ static int reject_base(const struct sr_planning *planning, struct sr_err *err)
 }
 
 /* @ms: when the content of @base was written, as far as that is known. */
-static void begin_with(struct sr_planning *planning, const struct sr_manifest *base, uint64_t ms)
+static void set_base(struct sr_planner *planner, const struct sr_manifest *base, uint64_t ms)
 {
-    planning->plan->steps[0] = base;
-    planning->plan->step_count = 1;
-    planning->plan->revision = base->body->until_revision;
-    planning->reached_ms = ms;
+    planner->plan->steps[0] = base;
+    planner->plan->step_count = 1;
+    planner->plan->revision = base->body->until_revision;
+    planner->reached_ms = ms;
 }
 
 /* With a time bound: the revision after which to read incremental backups. Their times may show
  * that the clock of @base was wrong, and of some before it, if one member made them all. 0: no full
  * one is old enough. */
-static int64_t look_back(const struct sr_planning *planning, const struct sr_manifest *base)
+static int64_t look_back(const struct sr_planner *planner, const struct sr_manifest *base)
 {
-    const struct sr_plan *plan = planning->plan;
+    const struct sr_plan *plan = planner->plan;
     const struct sr_manifest *oldest = base;
     for (size_t i = plan->full_count;
          i-- > 0 && sr_plan_time(oldest) + LOOK_BACK_MS > sr_plan_time(base);) {
         if (plan->full[i]->body->until_revision <= oldest->body->until_revision &&
-            may_begin_with(planning->options, plan->full[i])) {
+            is_eligible_base(planner->options, plan->full[i])) {
             oldest = plan->full[i];
         }
     }
@@ -69,25 +69,25 @@ static int64_t look_back(const struct sr_planning *planning, const struct sr_man
 }
 
 /* Choose the newest full backup that is within the bound by its own time. */
-int sr_plan_choose_base(struct sr_planning *planning, struct sr_err *err)
+int sr_plan_choose_base(struct sr_planner *planner, struct sr_err *err)
 {
-    struct sr_plan *plan = planning->plan;
+    struct sr_plan *plan = planner->plan;
     const struct sr_manifest *base = NULL;
     for (size_t i = 0; i < plan->full_count; i++) { /* by revision */
-        if (may_begin_with(planning->options, plan->full[i])) {
+        if (is_eligible_base(planner->options, plan->full[i])) {
             base = plan->full[i];
         }
     }
     const struct sr_manifest *newest = plan->full[plan->full_count - 1];
-    plan->reach_revision = newest->body->until_revision;
-    plan->reach_ms = sr_plan_time(newest);
+    plan->newest_revision = newest->body->until_revision;
+    plan->newest_ms = sr_plan_time(newest);
     if (base == NULL) {
-        return reject_base(planning, err);
+        return reject_base(planner, err);
     }
-    plan->steps = sr_calloc(planning->incremental_count + 1, sizeof(struct sr_manifest *));
-    begin_with(planning, base, sr_plan_time(base));
-    planning->from_revision =
-        planning->options->time_ms != 0 ? look_back(planning, base) : plan->revision;
+    plan->steps = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
+    set_base(planner, base, sr_plan_time(base));
+    planner->from_revision =
+        planner->options->time_ms != 0 ? look_back(planner, base) : plan->revision;
     return SR_OK;
 }
 
@@ -105,32 +105,32 @@ static bool is_connected(const struct sr_plan *plan, int64_t from, int64_t to)
 /* A full backup from a slow clock may contain changes from after the bound. Now that the clocks are
  * judged, choose again. If none is certain to be within the bound, take the earliest from which the
  * others can be reached. */
-void sr_plan_choose_base_again(struct sr_planning *planning)
+void sr_plan_revise_base(struct sr_planner *planner)
 {
-    const struct sr_plan *plan = planning->plan;
+    const struct sr_plan *plan = planner->plan;
     const struct sr_manifest *earliest = NULL;
     uint64_t ms = UINT64_MAX;
     for (size_t i = plan->full_count;
-         planning->options->time_ms != 0 && ms > planning->options->time_ms && i-- > 0;) {
-        const struct sr_manifest *one = plan->full[i];
-        if (!may_begin_with(planning->options, one)) {
+         planner->options->time_ms != 0 && ms > planner->options->time_ms && i-- > 0;) {
+        const struct sr_manifest *candidate = plan->full[i];
+        if (!is_eligible_base(planner->options, candidate)) {
             continue;
         }
-        if (one->body->until_revision < planning->from_revision ||
+        if (candidate->body->until_revision < planner->from_revision ||
             (earliest != NULL &&
-             !is_connected(plan, one->body->until_revision, earliest->body->until_revision))) {
+             !is_connected(plan, candidate->body->until_revision, earliest->body->until_revision))) {
             break;
         }
-        earliest = one;
-        ms = sr_plan_latest_ms(planning, one);
+        earliest = candidate;
+        ms = sr_plan_latest_ms(planner, candidate);
     }
     if (earliest != NULL) {
-        begin_with(planning, earliest, ms);
+        set_base(planner, earliest, ms);
     }
-    if (earliest != NULL && ms > planning->options->time_ms) {
-        sr_plan_warn(planning->plan,
+    if (earliest != NULL && ms > planner->options->time_ms) {
+        sr_plan_warn(planner->plan,
                      "no snapshot is certain to be from before %s, as clocks ran backwards: this "
                      "one may have what was written later. To stop exactly, name a revision",
-                     sr_rfc3339_text(planning->options->time_ms, TEXT));
+                     sr_rfc3339_text(planner->options->time_ms, TEXT));
     }
 }

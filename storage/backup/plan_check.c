@@ -18,16 +18,16 @@
     }
 
 /* Open the newest trusted incremental manifest, if its name says that it goes beyond @revision. */
-static int open_newest(struct sr_planning *planning, int64_t revision, struct sr_manifest **ret,
+static int open_newest(struct sr_planner *planner, int64_t revision, struct sr_manifest **ret,
                        struct sr_err *err)
 {
-    const struct sr_object_parts *list = planning->incrementals;
+    const struct sr_object_parts *list = planner->incrementals;
     int status = SR_OK;
-    for (size_t i = 1; status == SR_OK && *ret == NULL && i <= planning->incremental_count &&
-                       i <= NEWEST_MAX && list[planning->incremental_count - i].revision > revision;
+    for (size_t i = 1; status == SR_OK && *ret == NULL && i <= planner->incremental_count &&
+                       i <= NEWEST_MAX && list[planner->incremental_count - i].revision > revision;
          i++) {
-        status = sr_plan_open(planning, &list[planning->incremental_count - i], ret, err);
-        if (*ret != NULL && !sr_plan_is_believed(planning, *ret)) {
+        status = sr_plan_open(planner, &list[planner->incremental_count - i], ret, err);
+        if (*ret != NULL && !sr_plan_is_trusted(planner, *ret)) {
             sr_manifest_free(*ret);
             *ret = NULL;
         }
@@ -35,20 +35,20 @@ static int open_newest(struct sr_planning *planning, int64_t revision, struct sr
     return status;
 }
 
-int sr_plan_look_at_newest(struct sr_planning *planning, struct sr_err *err)
+int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
 {
-    struct sr_plan *plan = planning->plan;
+    struct sr_plan *plan = planner->plan;
     struct sr_manifest *newest = NULL;
     const struct sr_manifest *last = sr_plan_last(plan);
     if (plan->incremental_count > 0) {
         last = plan->incrementals[plan->incremental_count - 1];
     }
-    int status = open_newest(planning, last->body->until_revision, &newest, err);
+    int status = open_newest(planner, last->body->until_revision, &newest, err);
     last = newest != NULL ? newest : last;
-    if (status == SR_OK && last->body->until_revision >= plan->reach_revision) {
-        plan->reach_revision = last->body->until_revision;
-        plan->reach_ms = sr_plan_time(last);
-        (void)snprintf(plan->reach_keys, sizeof(plan->reach_keys), "%s", last->body->subject_keys);
+    if (status == SR_OK && last->body->until_revision >= plan->newest_revision) {
+        plan->newest_revision = last->body->until_revision;
+        plan->newest_ms = sr_plan_time(last);
+        (void)snprintf(plan->newest_keys, sizeof(plan->newest_keys), "%s", last->body->subject_keys);
     }
     sr_manifest_free(newest);
     return status;
@@ -68,26 +68,26 @@ static bool has_backup_of(const struct sr_plan *plan, uint64_t time_ms)
     return sr_plan_time(sr_plan_last(plan)) == time_ms;
 }
 
-bool sr_plan_is_enough(const struct sr_planning *planning)
+bool sr_plan_reaches_bound(const struct sr_planner *planner)
 {
-    const struct sr_restore_options *options = planning->options;
+    const struct sr_restore_options *options = planner->options;
     if (options->time_ms == 0) {
-        return options->revision != 0 && planning->plan->revision >= options->revision;
+        return options->revision != 0 && planner->plan->revision >= options->revision;
     }
-    return planning->reached_ms >= options->time_ms || has_backup_of(planning->plan, options->time_ms);
+    return planner->reached_ms >= options->time_ms || has_backup_of(planner->plan, options->time_ms);
 }
 
-static int check_age(const struct sr_planning *planning, struct sr_err *err)
+static int check_age(const struct sr_planner *planner, struct sr_err *err)
 {
-    const struct sr_plan *plan = planning->plan;
-    int64_t known = planning->options->revision_min;
-    if (plan->reach_revision >= known) {
+    const struct sr_plan *plan = planner->plan;
+    int64_t known = planner->options->revision_min;
+    if (plan->newest_revision >= known) {
         return SR_OK;
     }
     return sr_err_set(err, SR_REJECTED,
                       "stale: all that is there ends at revision %" PRId64 ", and %" PRId64
                       " is known to have been shipped",
-                      plan->reach_revision, known);
+                      plan->newest_revision, known);
 }
 
 /* Whether a full backup covers the gap. One is made when the missing changes can no longer be
@@ -112,12 +112,12 @@ static int reject_bound(const struct sr_plan *plan, struct sr_plan_gap gap, stru
                       gap.until);
 }
 
-static int check_gap(struct sr_planning *planning, struct sr_plan_gap gap, struct sr_err *err)
+static int check_gap(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
-    struct sr_plan *plan = planning->plan;
+    const struct sr_restore_options *options = planner->options;
+    struct sr_plan *plan = planner->plan;
     bool bound = options->revision != 0 || options->time_ms != 0;
-    if (gap.until == 0 || sr_plan_is_enough(planning)) {
+    if (gap.until == 0 || sr_plan_reaches_bound(planner)) {
         return SR_OK;
     }
     if (!options->salvage && bound && is_bridged(plan, gap)) {
@@ -147,12 +147,12 @@ static struct sr_plan_gap gap_to_next_full(const struct sr_plan *plan)
     return (struct sr_plan_gap){0};
 }
 
-static int check_bound(struct sr_planning *planning, struct sr_err *err)
+static int check_bound(struct sr_planner *planner, struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
-    struct sr_plan *plan = planning->plan;
+    const struct sr_restore_options *options = planner->options;
+    struct sr_plan *plan = planner->plan;
     const struct sr_manifest *last = sr_plan_last(plan);
-    if (sr_plan_is_enough(planning)) {
+    if (sr_plan_reaches_bound(planner)) {
         plan->revision = options->revision != 0 ? options->revision : plan->revision;
         return SR_OK;
     }
@@ -170,28 +170,28 @@ static int check_bound(struct sr_planning *planning, struct sr_err *err)
     return SR_OK;
 }
 
-int sr_plan_blame_unreadable(const struct sr_planning *planning, int status, struct sr_err *err)
+int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, struct sr_err *err)
 {
-    const struct sr_err *why = &planning->unreadable;
-    const struct sr_plan *plan = planning->plan;
+    const struct sr_err *cause = &planner->unreadable;
+    const struct sr_plan *plan = planner->plan;
     bool reaches = plan->step_count > 0 &&
-                   (sr_plan_is_enough(planning) || planning->unreadable_revision <= plan->revision);
-    bool is_lack = status == SR_CORRUPT || status == SR_NOT_FOUND || status == SR_OK;
-    if (why->status == SR_OK || planning->options->salvage || !is_lack || reaches) {
+                   (sr_plan_reaches_bound(planner) || planner->unreadable_revision <= plan->revision);
+    bool is_missing = status == SR_CORRUPT || status == SR_NOT_FOUND || status == SR_OK;
+    if (cause->status == SR_OK || planner->options->salvage || !is_missing || reaches) {
         return status;
     }
-    return sr_err_set(err, why->status, "%.400s: nothing else makes up for it", why->text);
+    return sr_err_set(err, cause->status, "%.400s: nothing else makes up for it", cause->text);
 }
 
-int sr_plan_check(struct sr_planning *planning, struct sr_plan_gap gap, struct sr_err *err)
+int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
-    int status = check_age(planning, err);
+    const struct sr_restore_options *options = planner->options;
+    int status = check_age(planner, err);
     if (gap.until == 0 && (options->revision != 0 || options->time_ms != 0)) {
-        gap = gap_to_next_full(planning->plan);
+        gap = gap_to_next_full(planner->plan);
     }
     if (status == SR_OK) {
-        status = check_gap(planning, gap, err);
+        status = check_gap(planner, gap, err);
     }
-    return status == SR_OK ? check_bound(planning, err) : status;
+    return status == SR_OK ? check_bound(planner, err) : status;
 }

@@ -21,17 +21,17 @@
 /* Synchronised clocks differ by less than this, and marks are no more exact. */
 #define TOLERANCE_MS UINT64_C(2000)
 /* It takes this many times as many later backups to overrule the earlier ones. */
-#define DOUBT 2
+#define OVERRULE_FACTOR 2
 /* How long another member may have taken to make the next backup. A slow clock is corrected by this
  * much more, unless the next backup shows that it is too much. */
 #define PAUSE_MS UINT64_C(60000)
 
-struct judging {
+struct timeline {
     const struct sr_plan *plan;
-    struct sr_plan_when *times; /* for plan->changes, as far as they were judged */
+    struct sr_plan_timestamp *times; /* for plan->changes, as far as they were judged */
     size_t *kept;               /* those whose times ascend */
     size_t count;
-    uint64_t behind_ms; /* the clock is this slow, */
+    uint64_t skew_ms; /* the clock is this slow, */
     uint64_t member_id; /* that of this member, which makes the backups */
     size_t ran_backwards;
     int64_t revision; /* where they first ran backwards */
@@ -42,137 +42,137 @@ static bool is_before(uint64_t ms, uint64_t other_ms)
     return ms + TOLERANCE_MS < other_ms;
 }
 
-static uint64_t top_ms(const struct judging *judging, size_t below)
+static uint64_t top_ms(const struct timeline *timeline, size_t below)
 {
-    return judging->count > below
-               ? judging->times[judging->kept[judging->count - 1 - below]].latest_ms
+    return timeline->count > below
+               ? timeline->times[timeline->kept[timeline->count - 1 - below]].latest_ms
                : 0;
 }
 
 /* The time of the backup at @at, corrected by what is known of its clock. */
-static uint64_t correct(struct judging *judging, size_t at)
+static uint64_t adjusted_time(struct timeline *timeline, size_t at)
 {
-    const struct sr_manifest *one = judging->plan->incrementals[at];
-    uint64_t ms = sr_plan_time(one);
+    const struct sr_manifest *candidate = timeline->plan->incrementals[at];
+    uint64_t ms = sr_plan_time(candidate);
     bool was_set =
-        at > 0 && ms >= sr_plan_time(judging->plan->incrementals[at - 1]) + judging->behind_ms;
-    if (one->body->member_id != judging->member_id || was_set) {
-        judging->behind_ms = 0;
-        judging->member_id = one->body->member_id;
+        at > 0 && ms >= sr_plan_time(timeline->plan->incrementals[at - 1]) + timeline->skew_ms;
+    if (candidate->body->member_id != timeline->member_id || was_set) {
+        timeline->skew_ms = 0;
+        timeline->member_id = candidate->body->member_id;
     }
-    return ms + judging->behind_ms;
+    return ms + timeline->skew_ms;
 }
 
 /* Whether the earlier backups came from a fast clock, rather than this one from a slow one. If so,
  * drop their times. */
-static bool were_ahead(struct judging *judging, size_t at, uint64_t ms)
+static bool were_ahead(struct timeline *timeline, size_t at, uint64_t ms)
 {
-    const struct sr_plan *plan = judging->plan;
+    const struct sr_plan *plan = timeline->plan;
     size_t before = 0;
-    size_t behind = at;
-    while (is_before(ms, top_ms(judging, before))) {
+    size_t later = at;
+    while (is_before(ms, top_ms(timeline, before))) {
         before++;
     }
-    while (behind < plan->incremental_count &&
-           is_before(sr_plan_time(plan->incrementals[behind]), top_ms(judging, 0))) {
-        behind++;
+    while (later < plan->incremental_count &&
+           is_before(sr_plan_time(plan->incrementals[later]), top_ms(timeline, 0))) {
+        later++;
     }
-    if (behind - at <= DOUBT * before) {
+    if (later - at <= OVERRULE_FACTOR * before) {
         return false;
     }
-    judging->count -= before;
+    timeline->count -= before;
     return true;
 }
 
 /* How slow the clock of the backup at @at is, when it says @ms. */
-static uint64_t behind_by(const struct judging *judging, size_t at, uint64_t ms)
+static uint64_t estimate_skew(const struct timeline *timeline, size_t at, uint64_t ms)
 {
-    const struct sr_plan *plan = judging->plan;
-    uint64_t least_ms = top_ms(judging, 0) - ms;
+    const struct sr_plan *plan = timeline->plan;
+    uint64_t min_ms = top_ms(timeline, 0) - ms;
     size_t next = at;
     while (next < plan->incremental_count &&
-           plan->incrementals[next]->body->member_id == judging->member_id) {
+           plan->incrementals[next]->body->member_id == timeline->member_id) {
         next++;
     }
     if (next == plan->incremental_count) {
-        return least_ms + PAUSE_MS;
+        return min_ms + PAUSE_MS;
     }
     uint64_t next_ms = sr_plan_time(plan->incrementals[next]);
-    uint64_t last_ms = sr_plan_time(plan->incrementals[next - 1]) + judging->behind_ms;
-    uint64_t most_ms = next_ms > last_ms ? next_ms - last_ms : 0;
-    most_ms = most_ms > least_ms ? most_ms : least_ms;
-    return most_ms < least_ms + PAUSE_MS ? most_ms : least_ms + PAUSE_MS;
+    uint64_t last_ms = sr_plan_time(plan->incrementals[next - 1]) + timeline->skew_ms;
+    uint64_t max_ms = next_ms > last_ms ? next_ms - last_ms : 0;
+    max_ms = max_ms > min_ms ? max_ms : min_ms;
+    return max_ms < min_ms + PAUSE_MS ? max_ms : min_ms + PAUSE_MS;
 }
 
 /* Whether this backup comes from a claim that another member took over. It goes no further than the
  * one before it, so its time says nothing. */
-static bool is_repeated(const struct judging *judging, size_t at)
+static bool is_repeated(const struct timeline *timeline, size_t at)
 {
-    struct sr_manifest *const *incrementals = judging->plan->incrementals;
+    struct sr_manifest *const *incrementals = timeline->plan->incrementals;
     return at > 0 && incrementals[at]->body->until_revision <= incrementals[at - 1]->body->until_revision;
 }
 
-static void judge_time(struct judging *judging, size_t at)
+static void correct_time(struct timeline *timeline, size_t at)
 {
-    if (is_repeated(judging, at)) {
+    if (is_repeated(timeline, at)) {
         return;
     }
-    uint64_t ms = correct(judging, at);
-    if (is_before(ms, top_ms(judging, 0))) {
-        judging->revision = judging->ran_backwards++ == 0
-                                ? judging->plan->incrementals[at]->body->until_revision
-                                : judging->revision;
-        if (!were_ahead(judging, at, ms)) {
-            uint64_t by_ms = behind_by(judging, at, ms);
-            judging->behind_ms += by_ms;
+    uint64_t ms = adjusted_time(timeline, at);
+    if (is_before(ms, top_ms(timeline, 0))) {
+        timeline->revision = timeline->ran_backwards++ == 0
+                                ? timeline->plan->incrementals[at]->body->until_revision
+                                : timeline->revision;
+        if (!were_ahead(timeline, at, ms)) {
+            uint64_t by_ms = estimate_skew(timeline, at, ms);
+            timeline->skew_ms += by_ms;
             ms += by_ms;
         }
     }
-    judging->times[at] = (struct sr_plan_when){.latest_ms = ms, .behind_ms = judging->behind_ms};
-    judging->kept[judging->count++] = at;
+    timeline->times[at] = (struct sr_plan_timestamp){.latest_ms = ms, .skew_ms = timeline->skew_ms};
+    timeline->kept[timeline->count++] = at;
 }
 
 /* Backups whose times were dropped were made before the next one that was kept. */
-static void settle_dropped(struct judging *judging)
+static void bound_dropped_times(struct timeline *timeline)
 {
     uint64_t next_ms = UINT64_MAX;
-    for (size_t i = judging->plan->incremental_count, left = judging->count; i-- > 0;) {
-        if (left > 0 && judging->kept[left - 1] == i) {
-            next_ms = judging->times[i].latest_ms;
+    for (size_t i = timeline->plan->incremental_count, left = timeline->count; i-- > 0;) {
+        if (left > 0 && timeline->kept[left - 1] == i) {
+            next_ms = timeline->times[i].latest_ms;
             left--;
         } else {
-            judging->times[i] = (struct sr_plan_when){.latest_ms = next_ms, .is_doubted = true};
+            timeline->times[i] = (struct sr_plan_timestamp){.latest_ms = next_ms, .is_unreliable = true};
         }
     }
 }
 
-void sr_plan_judge_clocks(struct sr_planning *planning)
+void sr_plan_correct_clocks(struct sr_planner *planner)
 {
-    struct sr_plan *plan = planning->plan;
-    struct judging judging = {.plan = plan};
-    judging.times = sr_calloc(plan->incremental_count + 1, sizeof(*judging.times));
-    judging.kept = sr_calloc(plan->incremental_count + 1, sizeof(*judging.kept));
+    struct sr_plan *plan = planner->plan;
+    struct timeline timeline = {.plan = plan};
+    timeline.times = sr_calloc(plan->incremental_count + 1, sizeof(*timeline.times));
+    timeline.kept = sr_calloc(plan->incremental_count + 1, sizeof(*timeline.kept));
     for (size_t i = 0; i < plan->incremental_count; i++) {
-        judge_time(&judging, i);
+        correct_time(&timeline, i);
     }
-    settle_dropped(&judging);
-    if (judging.ran_backwards > 0) {
+    bound_dropped_times(&timeline);
+    if (timeline.ran_backwards > 0) {
         sr_plan_warn(plan,
                      "clocks ran backwards, first at revision %" PRId64
                      ": times are bounded by those around them. To stop exactly, name a revision",
-                     judging.revision);
+                     timeline.revision);
     }
-    planning->times = judging.times;
-    sr_free(judging.kept);
+    planner->times = timeline.times;
+    sr_free(timeline.kept);
 }
 
-uint64_t sr_plan_latest_ms(const struct sr_planning *planning, const struct sr_manifest *full)
+uint64_t sr_plan_latest_ms(const struct sr_planner *planner, const struct sr_manifest *full)
 {
-    const struct sr_plan *plan = planning->plan;
+    const struct sr_plan *plan = planner->plan;
     uint64_t own_ms = sr_plan_time(full);
     uint64_t before_ms = 0;
     for (size_t i = 0; i < plan->incremental_count; i++) {
-        uint64_t ms = planning->times[i].latest_ms;
+        uint64_t ms = planner->times[i].latest_ms;
         if (plan->incrementals[i]->body->until_revision > full->body->until_revision) {
             return is_before(own_ms, before_ms) || is_before(ms, own_ms) ? ms : own_ms;
         }

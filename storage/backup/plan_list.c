@@ -32,22 +32,22 @@ void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
 
 /* ---- Names ---- */
 
-static struct sr_object_parts *listed(const struct sr_planning *planning, size_t *ret_count)
+static struct sr_object_parts *listed(const struct sr_planner *planner, size_t *ret_count)
 {
-    *ret_count = planning->listed.size / sizeof(struct sr_object_parts);
-    return (struct sr_object_parts *)(void *)planning->listed.data;
+    *ret_count = planner->listed.size / sizeof(struct sr_object_parts);
+    return (struct sr_object_parts *)(void *)planner->listed.data;
 }
 
-static int take_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    struct sr_planning *planning = arg;
+    struct sr_planner *planner = arg;
     struct sr_object_parts parts = {0};
-    if (planning->listed.size >= LISTED_MAX * sizeof(parts)) {
+    if (planner->listed.size >= LISTED_MAX * sizeof(parts)) {
         return sr_err_set(err, SR_LIMIT, "%s: there are more than %zu manifests",
-                          sr_target_title(planning->target), LISTED_MAX);
+                          sr_target_title(planner->target), LISTED_MAX);
     }
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
-        sr_buf_append(&planning->listed, &parts, sizeof(parts));
+        sr_buf_append(&planner->listed, &parts, sizeof(parts));
     }
     return SR_OK;
 }
@@ -73,11 +73,11 @@ static int by_cluster_and_kind(const void *a, const void *b)
     return (left->revision > right->revision) - (left->revision < right->revision);
 }
 
-static void count_clusters(struct sr_planning *planning)
+static void count_clusters(struct sr_planner *planner)
 {
-    struct sr_plan *plan = planning->plan;
+    struct sr_plan *plan = planner->plan;
     size_t count = 0;
-    const struct sr_object_parts *list = listed(planning, &count);
+    const struct sr_object_parts *list = listed(planner, &count);
     struct sr_plan_cluster *last = NULL;
     for (size_t i = 0; i < count; i++) {
         if (last == NULL || last->id != list[i].cluster_id) {
@@ -96,11 +96,11 @@ static void count_clusters(struct sr_planning *planning)
     }
 }
 
-static int choose_cluster(struct sr_planning *planning, struct sr_err *err)
+static int choose_cluster(struct sr_planner *planner, struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
-    struct sr_plan *plan = planning->plan;
-    const char *title = sr_target_title(planning->target);
+    const struct sr_restore_options *options = planner->options;
+    struct sr_plan *plan = planner->plan;
+    const char *title = sr_target_title(planner->target);
     if (plan->cluster_count == 0 && options->cluster_id != 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there is nothing of cluster %016" PRIx64, title,
                           options->cluster_id);
@@ -117,30 +117,30 @@ static int choose_cluster(struct sr_planning *planning, struct sr_err *err)
     return SR_OK;
 }
 
-int sr_plan_list(struct sr_planning *planning, struct sr_err *err)
+int sr_plan_list(struct sr_planner *planner, struct sr_err *err)
 {
     char prefix[24] = "";
     size_t count = 0;
-    if (planning->options->cluster_id != 0) {
-        snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", planning->options->cluster_id);
+    if (planner->options->cluster_id != 0) {
+        snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", planner->options->cluster_id);
     }
-    int status = sr_target_list(planning->target, prefix, take_name, planning, err);
+    int status = sr_target_list(planner->target, prefix, add_name, planner, err);
     if (status != SR_OK) {
         return status;
     }
-    struct sr_object_parts *list = listed(planning, &count);
+    struct sr_object_parts *list = listed(planner, &count);
     if (count > 0) {
         qsort(list, count, sizeof(*list), by_cluster_and_kind);
     }
-    count_clusters(planning);
-    status = choose_cluster(planning, err);
+    count_clusters(planner);
+    status = choose_cluster(planner, err);
     if (status == SR_OK) {
-        const struct sr_plan_cluster *cluster = &planning->plan->clusters[0];
-        planning->incrementals = list;
-        planning->incremental_count = cluster->incrementals;
-        planning->full = list + cluster->incrementals;
-        planning->full_count = cluster->full_backups;
-        sr_check(planning->incremental_count + planning->full_count == count);
+        const struct sr_plan_cluster *cluster = &planner->plan->clusters[0];
+        planner->incrementals = list;
+        planner->incremental_count = cluster->incrementals;
+        planner->full = list + cluster->incrementals;
+        planner->full_count = cluster->full_backups;
+        sr_check(planner->incremental_count + planner->full_count == count);
     }
     return status;
 }
@@ -205,21 +205,21 @@ int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_mani
     return status;
 }
 
-int sr_plan_chain(struct sr_planning *planning, struct sr_manifest **list, size_t count,
+int sr_plan_chain(struct sr_planner *planner, struct sr_manifest **list, size_t count,
                   bool has_older, struct sr_err *err)
 {
     struct sr_manifest_chain chain = {0};
     struct sr_err local = {0};
     int status = sr_plan_check_chains(list, count, &chain, &local);
-    if (status == SR_CORRUPT && planning->options->salvage) {
-        sr_plan_warn(planning->plan, "%s: each of them is taken for itself", local.text);
+    if (status == SR_CORRUPT && planner->options->salvage) {
+        sr_plan_warn(planner->plan, "%s: each of them is taken for itself", local.text);
         return SR_OK;
     }
     if (status != SR_OK) {
-        return sr_err_set(err, status, "%s: %s", sr_target_title(planning->target), local.text);
+        return sr_err_set(err, status, "%s: %s", sr_target_title(planner->target), local.text);
     }
-    if (!has_older && planning->unreadable.status == SR_OK) {
-        sr_plan_warn_missing(planning->plan, (enum sr_archive_kind)list[0]->body->kind, &chain);
+    if (!has_older && planner->unreadable.status == SR_OK) {
+        sr_plan_warn_missing(planner->plan, (enum sr_archive_kind)list[0]->body->kind, &chain);
     }
     return SR_OK;
 }

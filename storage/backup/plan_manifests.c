@@ -33,7 +33,7 @@ struct fetched {
 };
 
 struct batch {
-    const struct sr_planning *planning;
+    const struct sr_planner *planner;
     const struct sr_object_parts *list;
     struct fetched *fetched; /* for each entry of list */
     size_t count;
@@ -42,7 +42,7 @@ struct batch {
 
 /* Whether @status concerns this object alone. A lifecycle rule may have moved it to cold storage,
  * or it is on a bad block. Without any permission to read, no full backup is found either. */
-static bool is_kept_back(int status)
+static bool is_unreadable(int status)
 {
     return status == SR_REJECTED || status == SR_IO;
 }
@@ -53,10 +53,10 @@ static bool is_rejection(int status)
     return status == SR_CORRUPT || status == SR_REJECTED || status == SR_FORMAT;
 }
 
-static bool is_left_out(const struct sr_restore_options *options, const struct sr_object_parts *parts)
+static bool is_excluded(const struct sr_restore_options *options, const struct sr_object_parts *parts)
 {
-    for (size_t i = 0; options->salvage && i < options->without_count; i++) {
-        if (options->without[i].kind == parts->kind && options->without[i].sequence == parts->sequence) {
+    for (size_t i = 0; options->salvage && i < options->excluded_count; i++) {
+        if (options->excluded[i].kind == parts->kind && options->excluded[i].sequence == parts->sequence) {
             return true;
         }
     }
@@ -87,16 +87,16 @@ static bool is_foreign(struct sr_bytes file, const struct sr_manifest_expect *ex
     const struct sr_manifest_expect any = {.name = expect->name, .cluster_id = expect->cluster_id};
     struct sr_manifest *manifest = NULL;
     struct sr_err ignored = {0};
-    bool is = sr_manifest_open(file, &any, &manifest, &ignored) == SR_OK;
+    bool is_valid = sr_manifest_open(file, &any, &manifest, &ignored) == SR_OK;
     sr_manifest_free(manifest);
-    return is;
+    return is_valid;
 }
 
-static int open_fetched(struct sr_planning *planning, const struct sr_object_parts *parts,
+static int open_fetched(struct sr_planner *planner, const struct sr_object_parts *parts,
                         const char *name, const struct fetched *fetched, struct sr_manifest **ret,
                         struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
+    const struct sr_restore_options *options = planner->options;
     struct sr_bytes file = {fetched->data, fetched->size};
     struct sr_manifest_expect expect = {
         .name = name, .cluster_id = parts->cluster_id, .target = options->target};
@@ -104,29 +104,29 @@ static int open_fetched(struct sr_planning *planning, const struct sr_object_par
     if (status != SR_REJECTED || !is_foreign(file, &expect)) {
         return status;
     }
-    planning->plan->foreign++;
-    if (planning->foreign.status == SR_OK) {
-        planning->foreign = *err;
-        sr_plan_warn(planning->plan, "passed over, as all of its kind: %s", err->text);
+    planner->plan->foreign++;
+    if (planner->foreign.status == SR_OK) {
+        planner->foreign = *err;
+        sr_plan_warn(planner->plan, "passed over, as all of its kind: %s", err->text);
     }
     return SR_OK;
 }
 
-static int pass_over(struct sr_planning *planning, const struct sr_object_parts *parts,
-                     const struct sr_err *why)
+static int skip_unreadable(struct sr_planner *planner, const struct sr_object_parts *parts,
+                     const struct sr_err *cause)
 {
-    if (planning->unreadable.status == SR_OK) {
-        sr_plan_warn(planning->plan, "cannot be read: %s", why->text);
+    if (planner->unreadable.status == SR_OK) {
+        sr_plan_warn(planner->plan, "cannot be read: %s", cause->text);
     }
-    if (parts->revision > planning->unreadable_revision) {
-        planning->unreadable_revision = parts->revision;
-        planning->unreadable = *why;
+    if (parts->revision > planner->unreadable_revision) {
+        planner->unreadable_revision = parts->revision;
+        planner->unreadable = *cause;
     }
-    planning->plan->unreadable++;
+    planner->plan->unreadable++;
     return SR_OK;
 }
 
-static int judge_manifest(struct sr_planning *planning, const struct sr_object_parts *parts,
+static int validate_manifest(struct sr_planner *planner, const struct sr_object_parts *parts,
                           const struct fetched *fetched, struct sr_manifest **ret,
                           struct sr_err *err)
 {
@@ -137,48 +137,48 @@ static int judge_manifest(struct sr_planning *planning, const struct sr_object_p
     if (status == SR_NOT_FOUND) { /* pruned meanwhile; the chain shows that it is missing */
         return SR_OK;
     }
-    if (is_kept_back(status)) {
-        return pass_over(planning, parts, &fetched->err);
+    if (is_unreadable(status)) {
+        return skip_unreadable(planner, parts, &fetched->err);
     }
     if (status == SR_LIMIT) {
         status = sr_err_set(&local, SR_CORRUPT, "manifest %s: edited: it is larger than any", name);
     } else if (status != SR_OK) { /* the server failed, which says nothing about the manifest */
         return sr_err_set(err, status, "%s", fetched->err.text);
     } else {
-        status = open_fetched(planning, parts, name, fetched, ret, &local);
+        status = open_fetched(planner, parts, name, fetched, ret, &local);
     }
-    if (planning->options->salvage && is_rejection(status)) {
-        sr_plan_warn(planning->plan, "left out: %s", local.text);
-        planning->plan->left_out++;
+    if (planner->options->salvage && is_rejection(status)) {
+        sr_plan_warn(planner->plan, "left out: %s", local.text);
+        planner->plan->rejected++;
         return SR_OK;
     }
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", local.text);
 }
 
 /* Open one manifest. @fetched may have it already, and is released. */
-static int open_one(struct sr_planning *planning, const struct sr_object_parts *parts,
+static int open_one(struct sr_planner *planner, const struct sr_object_parts *parts,
                     struct fetched *fetched, struct sr_manifest **ret, struct sr_err *err)
 {
-    if (is_left_out(planning->options, parts)) {
+    if (is_excluded(planner->options, parts)) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
         name_of(parts, name);
-        sr_plan_warn(planning->plan, "left out: what belongs to %s is damaged", name);
+        sr_plan_warn(planner->plan, "left out: what belongs to %s is damaged", name);
         return SR_OK;
     }
     if (!fetched->is_done) {
-        fetch_manifest(planning->target, parts, fetched);
+        fetch_manifest(planner->target, parts, fetched);
     }
-    int status = judge_manifest(planning, parts, fetched, ret, err);
+    int status = validate_manifest(planner, parts, fetched, ret, err);
     sr_free(fetched->data);
     fetched->data = NULL;
     return status;
 }
 
-int sr_plan_open(struct sr_planning *planning, const struct sr_object_parts *parts,
+int sr_plan_open(struct sr_planner *planner, const struct sr_object_parts *parts,
                  struct sr_manifest **ret, struct sr_err *err)
 {
     struct fetched fetched = {0};
-    return open_one(planning, parts, &fetched, ret, err);
+    return open_one(planner, parts, &fetched, ret, err);
 }
 
 /* ---- Many ---- */
@@ -188,68 +188,68 @@ static int fetch_ahead(void *arg, struct sr_target *target, size_t index, struct
 {
     struct batch *batch = arg;
     struct fetched *fetched = &batch->fetched[index];
-    if (is_left_out(batch->planning->options, &batch->list[index]) ||
+    if (is_excluded(batch->planner->options, &batch->list[index]) ||
         atomic_load(&batch->bytes) > BATCH_BYTES_MAX) {
         return SR_OK;
     }
     fetch_manifest(target, &batch->list[index], fetched);
     atomic_fetch_add(&batch->bytes, fetched->size);
     return fetched->status == SR_OK || fetched->status == SR_NOT_FOUND ||
-                   fetched->status == SR_LIMIT || is_kept_back(fetched->status)
+                   fetched->status == SR_LIMIT || is_unreadable(fetched->status)
                ? SR_OK
                : sr_err_set(err, fetched->status, "%s", fetched->err.text);
 }
 
-static size_t batch_max(const struct sr_planning *planning)
+static size_t batch_max(const struct sr_planner *planner)
 {
-    size_t count = planning->targets.count * BATCH_PER_TARGET;
-    return planning->targets.count == 1 ? 1 : count < BATCH_MAX ? count : BATCH_MAX;
+    size_t count = planner->targets.count * BATCH_PER_TARGET;
+    return planner->targets.count == 1 ? 1 : count < BATCH_MAX ? count : BATCH_MAX;
 }
 
 /* Whether, by its name, this incremental backup is the last one that is needed. */
-static bool may_be_last(const struct sr_planning *planning, const struct sr_object_parts *parts)
+static bool may_be_last(const struct sr_planner *planner, const struct sr_object_parts *parts)
 {
-    const struct sr_restore_options *options = planning->options;
-    return parts->kind == SR_ARCHIVE_INCREMENTAL && options->revision != 0 && !planning->is_vouching &&
+    const struct sr_restore_options *options = planner->options;
+    return parts->kind == SR_ARCHIVE_INCREMENTAL && options->revision != 0 && !planner->is_linking &&
            parts->revision >= options->revision;
 }
 
-static size_t batch_size(const struct sr_planning *planning, const struct sr_object_parts *list,
+static size_t batch_size(const struct sr_planner *planner, const struct sr_object_parts *list,
                          size_t count)
 {
-    size_t max = batch_max(planning);
+    size_t max = batch_max(planner);
     size_t size = 1;
-    while (size < count && size < max && !may_be_last(planning, &list[size - 1])) {
+    while (size < count && size < max && !may_be_last(planner, &list[size - 1])) {
         size++;
     }
     return size;
 }
 
-static int take_batch(struct batch *batch, struct sr_planning *planning, sr_plan_take_cb take,
-                      bool *ret_enough, struct sr_err *err)
+static int visit_batch(struct batch *batch, struct sr_planner *planner, sr_plan_visit_cb visit,
+                      bool *ret_done, struct sr_err *err)
 {
     int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && !*ret_enough && i < batch->count; i++) {
+    for (size_t i = 0; status == SR_OK && !*ret_done && i < batch->count; i++) {
         struct sr_manifest *manifest = NULL;
-        status = open_one(planning, &batch->list[i], &batch->fetched[i], &manifest, err);
+        status = open_one(planner, &batch->list[i], &batch->fetched[i], &manifest, err);
         if (manifest != NULL) {
-            *ret_enough = !take(planning, manifest);
+            *ret_done = !visit(planner, manifest);
         }
     }
     return status;
 }
 
-static int open_batch(struct sr_planning *planning, const struct sr_object_parts *list,
-                      size_t count, sr_plan_take_cb take, bool *ret_enough, struct sr_err *err)
+static int open_batch(struct sr_planner *planner, const struct sr_object_parts *list,
+                      size_t count, sr_plan_visit_cb visit, bool *ret_done, struct sr_err *err)
 {
-    struct batch batch = {.planning = planning,
+    struct batch batch = {.planner = planner,
                           .list = list,
                           .count = count,
                           .fetched = sr_calloc(count, sizeof(struct fetched))};
     struct sr_parallel parallel = {
-        .targets = planning->targets, .call = fetch_ahead, .arg = &batch};
-    (void)sr_parallel_run(&parallel, count, NULL, NULL); /* take_batch reports failures */
-    int status = take_batch(&batch, planning, take, ret_enough, err);
+        .targets = planner->targets, .call = fetch_ahead, .arg = &batch};
+    (void)sr_parallel_run(&parallel, count, NULL, NULL); /* visit_batch reports failures */
+    int status = visit_batch(&batch, planner, visit, ret_done, err);
     for (size_t i = 0; i < count; i++) {
         sr_free(batch.fetched[i].data);
     }
@@ -257,14 +257,14 @@ static int open_batch(struct sr_planning *planning, const struct sr_object_parts
     return status;
 }
 
-int sr_plan_open_each(struct sr_planning *planning, const struct sr_object_parts *list,
-                      size_t count, sr_plan_take_cb take, struct sr_err *err)
+int sr_plan_open_each(struct sr_planner *planner, const struct sr_object_parts *list,
+                      size_t count, sr_plan_visit_cb visit, struct sr_err *err)
 {
-    bool enough = false;
+    bool done = false;
     int status = SR_OK;
-    for (size_t at = 0, size; status == SR_OK && !enough && at < count; at += size) {
-        size = batch_size(planning, list + at, count - at);
-        status = open_batch(planning, list + at, size, take, &enough, err);
+    for (size_t at = 0, size; status == SR_OK && !done && at < count; at += size) {
+        size = batch_size(planner, list + at, count - at);
+        status = open_batch(planner, list + at, size, visit, &done, err);
     }
     return status;
 }

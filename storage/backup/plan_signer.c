@@ -19,15 +19,15 @@
 
 struct known_key {
     uint8_t key[SR_SIGNING_BYTES];
-    enum sr_plan_by by;
+    enum sr_plan_signer by;
 };
 
 /* Of changes that are read only for what they name. */
-struct voucher {
+struct chain_link {
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     uint8_t previous[SR_MANIFEST_HASH_BYTES];
     bool has_previous;
-    bool is_believed;
+    bool is_trusted;
 };
 
 /* ---- Keys ---- */
@@ -37,22 +37,22 @@ static bool is_same(const uint8_t a[SR_SIGNING_BYTES], const uint8_t b[SR_SIGNIN
     return memcmp(a, b, SR_SIGNING_BYTES) == 0;
 }
 
-static bool is_asked_for_one(const struct sr_restore_options *options)
+static bool is_signer_pinned(const struct sr_restore_options *options)
 {
     return options->public_key != NULL || options->signed_by != NULL;
 }
 
-static bool is_asked_for(const struct sr_restore_options *options, const uint8_t key[SR_SIGNING_BYTES])
+static bool matches_pin(const struct sr_restore_options *options, const uint8_t key[SR_SIGNING_BYTES])
 {
     return (options->public_key == NULL || is_same(options->public_key, key)) &&
            (options->signed_by == NULL || sr_fingerprint_matches(options->signed_by, key));
 }
 
-static const struct known_key *find_key(const struct sr_planning *planning,
+static const struct known_key *find_key(const struct sr_planner *planner,
                                         const uint8_t key[SR_SIGNING_BYTES])
 {
-    const struct known_key *known = (const struct known_key *)(const void *)planning->keys.data;
-    for (size_t i = 0; i < planning->keys.size / sizeof(*known); i++) {
+    const struct known_key *known = (const struct known_key *)(const void *)planner->keys.data;
+    for (size_t i = 0; i < planner->keys.size / sizeof(*known); i++) {
         if (is_same(known[i].key, key)) {
             return &known[i];
         }
@@ -60,33 +60,33 @@ static const struct known_key *find_key(const struct sr_planning *planning,
     return NULL;
 }
 
-static void add_key(struct sr_planning *planning, const uint8_t key[SR_SIGNING_BYTES],
-                    enum sr_plan_by by)
+static void add_key(struct sr_planner *planner, const uint8_t key[SR_SIGNING_BYTES],
+                    enum sr_plan_signer by)
 {
     struct known_key known = {.by = by};
     memcpy(known.key, key, SR_SIGNING_BYTES);
-    if (find_key(planning, key) == NULL) {
-        sr_buf_append(&planning->keys, &known, sizeof(known));
+    if (find_key(planner, key) == NULL) {
+        sr_buf_append(&planner->keys, &known, sizeof(known));
     }
 }
 
 /* Who signed @manifest, which is now the last of the line, and those before it, as @by. */
-static void add_line(struct sr_planning *planning, const struct sr_manifest *manifest,
-                     enum sr_plan_by by)
+static void add_key_chain(struct sr_planner *planner, const struct sr_manifest *manifest,
+                     enum sr_plan_signer by)
 {
-    add_key(planning, manifest->public_key, SR_PLAN_BY_SIGNER);
-    memcpy(planning->last_key, manifest->public_key, SR_SIGNING_BYTES);
+    add_key(planner, manifest->public_key, SR_PLAN_SIGNER_TRUSTED);
+    memcpy(planner->last_key, manifest->public_key, SR_SIGNING_BYTES);
     for (size_t i = 0; i < manifest->body->n_retired_keys; i++) {
-        add_key(planning, manifest->body->retired_keys[i]->public_key.data, by);
-        planning->has_former = planning->has_former || by == SR_PLAN_BY_FORMER;
+        add_key(planner, manifest->body->retired_keys[i]->public_key.data, by);
+        planner->has_retired = planner->has_retired || by == SR_PLAN_SIGNER_RETIRED;
     }
 }
 
 /* The newest by who was asked for; NULL: there is none. */
-static const struct sr_manifest *find_asked_for(const struct sr_restore_options *options,
+static const struct sr_manifest *find_pinned(const struct sr_restore_options *options,
                                                 struct sr_manifest *const *list, size_t count)
 {
-    while (count > 0 && !is_asked_for(options, list[count - 1]->public_key)) {
+    while (count > 0 && !matches_pin(options, list[count - 1]->public_key)) {
         count--;
     }
     return count > 0 ? list[count - 1] : NULL;
@@ -98,99 +98,99 @@ static const struct sr_manifest *find_last(struct sr_manifest *const *list, size
     const struct sr_manifest *last = list[0];
     for (size_t i = 1; i < count; i++) {
         if (is_same(list[i]->public_key, last->public_key) ||
-            sr_signers_have(list[i], last->public_key)) {
+            sr_signers_include(list[i], last->public_key)) {
             last = list[i];
         }
     }
     return last;
 }
 
-static int refuse_two(const struct sr_manifest *one, const uint8_t key[SR_SIGNING_BYTES],
+static int reject_two_signers(const struct sr_manifest *candidate, const uint8_t key[SR_SIGNING_BYTES],
                       struct sr_err *err)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
     char other[SR_FINGERPRINT_CHARS + 1];
-    sr_fingerprint(one->public_key, by);
+    sr_fingerprint(candidate->public_key, by);
     sr_fingerprint(key, other);
     return sr_err_set(err, SR_REJECTED,
                       "foreign: %s and others are signed by different keys, %s and %s: --signed-by "
                       "says which one is meant",
-                      one->body->object, by, other);
+                      candidate->body->object, by, other);
 }
 
 /* Whether all others are followed by @signer. */
-static int check_line(const struct sr_manifest *signer, struct sr_manifest *const *list,
+static int check_key_chain(const struct sr_manifest *signer, struct sr_manifest *const *list,
                       size_t count, struct sr_err *err)
 {
     const struct sr_manifest *good = signer;
     for (size_t i = 0; i < count; i++) {
         if (!is_same(list[i]->public_key, good->public_key) &&
             !is_same(list[i]->public_key, signer->public_key) &&
-            !sr_signers_have(signer, list[i]->public_key)) {
-            return refuse_two(list[i], signer->public_key, err);
+            !sr_signers_include(signer, list[i]->public_key)) {
+            return reject_two_signers(list[i], signer->public_key, err);
         }
         good = list[i];
     }
     return SR_OK;
 }
 
-int sr_plan_choose_signer(struct sr_planning *planning, struct sr_manifest *const *list,
+int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const *list,
                           size_t count, struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
+    const struct sr_restore_options *options = planner->options;
     const struct sr_manifest *signer = count == 0               ? NULL
-                                       : is_asked_for_one(options) ? find_asked_for(options, list, count)
+                                       : is_signer_pinned(options) ? find_pinned(options, list, count)
                                                                 : find_last(list, count);
     if (signer == NULL) {
         return SR_OK; /* all are by strangers */
     }
-    add_line(planning, signer, SR_PLAN_BY_FORMER);
-    sr_fingerprint(signer->public_key, planning->plan->fingerprint);
-    return is_asked_for_one(options) ? SR_OK : check_line(signer, list, count, err);
+    add_key_chain(planner, signer, SR_PLAN_SIGNER_RETIRED);
+    sr_fingerprint(signer->public_key, planner->plan->fingerprint);
+    return is_signer_pinned(options) ? SR_OK : check_key_chain(signer, list, count, err);
 }
 
 /* A key that has signed changes, and no snapshot that is there: the last one in line vouches for
  * it. Who has asked for that one has not asked for this one. */
-static bool is_next(struct sr_planning *planning, const struct sr_manifest *manifest)
+static bool accept_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
-    if (planning->keys.size == 0 || is_asked_for_one(planning->options) ||
-        !sr_signers_have(manifest, planning->last_key)) {
+    if (planner->keys.size == 0 || is_signer_pinned(planner->options) ||
+        !sr_signers_include(manifest, planner->last_key)) {
         return false;
     }
-    add_line(planning, manifest, SR_PLAN_BY_SIGNER);
+    add_key_chain(planner, manifest, SR_PLAN_SIGNER_TRUSTED);
     sr_fingerprint(manifest->public_key, by);
-    sr_plan_warn(planning->plan,
+    sr_plan_warn(planner->plan,
                  "since a key rotation, %s signs: there are changes by it, and no snapshot", by);
     return true;
 }
 
-enum sr_plan_by sr_plan_by(struct sr_planning *planning, const struct sr_manifest *manifest)
+enum sr_plan_signer sr_plan_signer(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
-    const struct known_key *known = find_key(planning, manifest->public_key);
+    const struct known_key *known = find_key(planner, manifest->public_key);
     return known != NULL                 ? known->by
-           : is_next(planning, manifest) ? SR_PLAN_BY_SIGNER
-                                         : SR_PLAN_BY_STRANGER;
+           : accept_successor(planner, manifest) ? SR_PLAN_SIGNER_TRUSTED
+                                         : SR_PLAN_SIGNER_UNKNOWN;
 }
 
-int sr_plan_reject_unknown_signer(const struct sr_planning *planning, const struct sr_manifest *manifest,
+int sr_plan_reject_unknown_signer(const struct sr_planner *planner, const struct sr_manifest *manifest,
                             struct sr_err *err)
 {
-    return refuse_two(manifest, planning->last_key, err);
+    return reject_two_signers(manifest, planner->last_key, err);
 }
 
 /* ---- Passing over ---- */
 
-static int explain_skip(const struct sr_planning *planning, const struct sr_manifest *manifest,
+static int explain_skip(const struct sr_planner *planner, const struct sr_manifest *manifest,
                    struct sr_err *err)
 {
-    const struct sr_restore_options *options = planning->options;
-    const struct known_key *known = find_key(planning, manifest->public_key);
+    const struct sr_restore_options *options = planner->options;
+    const struct known_key *known = find_key(planner, manifest->public_key);
     const char *object = manifest->body->object;
     char by[SR_FINGERPRINT_CHARS + 1];
-    char wanted[SR_FINGERPRINT_CHARS + 1] = "";
+    char expected[SR_FINGERPRINT_CHARS + 1] = "";
     sr_fingerprint(manifest->public_key, by);
-    if (known != NULL && known->by == SR_PLAN_BY_FORMER) {
+    if (known != NULL && known->by == SR_PLAN_SIGNER_RETIRED) {
         return sr_err_set(
             err, SR_REJECTED,
             "%s: foreign: it is signed by %s, which a removed member has, and nothing "
@@ -198,54 +198,54 @@ static int explain_skip(const struct sr_planning *planning, const struct sr_mani
             object, by);
     }
     if (options->public_key != NULL) {
-        sr_fingerprint(options->public_key, wanted);
+        sr_fingerprint(options->public_key, expected);
     }
     return sr_err_set(err, SR_REJECTED, "%s: foreign: it is signed by %s, not by %.80s", object, by,
-                      options->signed_by != NULL ? options->signed_by : wanted);
+                      options->signed_by != NULL ? options->signed_by : expected);
 }
 
 /* Who has an old fingerprint on paper gets what a removed member could have made. */
-static void warn_of_successor(struct sr_planning *planning, const struct sr_manifest *manifest)
+static void warn_of_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
-    if (planning->has_successor || planning->keys.size == 0 ||
-        !sr_signers_have(manifest, planning->last_key)) {
+    if (planner->has_successor || planner->keys.size == 0 ||
+        !sr_signers_include(manifest, planner->last_key)) {
         return;
     }
-    planning->has_successor = true;
+    planner->has_successor = true;
     sr_fingerprint(manifest->public_key, by);
     sr_plan_warn(
-        planning->plan,
+        planner->plan,
         "WHAT WAS ASKED FOR IS OLD: that key was rotated, and a removed member may still have it; "
         "%s signs since. Compare this one with what the cluster said, and ask for it",
         by);
 }
 
-void sr_plan_pass_over(struct sr_planning *planning, struct sr_manifest *manifest)
+void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
 {
-    struct sr_err why = {0};
-    (void)explain_skip(planning, manifest, &why);
-    if (planning->foreign.status == SR_OK) {
-        planning->foreign = why;
-        sr_plan_warn(planning->plan, "passed over, as all of its kind: %s", why.text);
+    struct sr_err cause = {0};
+    (void)explain_skip(planner, manifest, &cause);
+    if (planner->foreign.status == SR_OK) {
+        planner->foreign = cause;
+        sr_plan_warn(planner->plan, "passed over, as all of its kind: %s", cause.text);
     }
-    warn_of_successor(planning, manifest);
-    planning->plan->foreign++;
+    warn_of_successor(planner, manifest);
+    planner->plan->foreign++;
     sr_manifest_free(manifest);
 }
 
 /* ---- What is named ---- */
 
 /* The digests are sorted. *ret_at is the offset where @sha256 is, or where it belongs. */
-static bool find_named(const struct sr_planning *planning,
+static bool find_reference(const struct sr_planner *planner,
                        const uint8_t sha256[SR_MANIFEST_HASH_BYTES], size_t *ret_at)
 {
     size_t low = 0;
-    size_t high = planning->named.size / SR_MANIFEST_HASH_BYTES;
+    size_t high = planner->referenced.size / SR_MANIFEST_HASH_BYTES;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         *ret_at = middle * SR_MANIFEST_HASH_BYTES;
-        int order = memcmp(planning->named.data + *ret_at, sha256, SR_MANIFEST_HASH_BYTES);
+        int order = memcmp(planner->referenced.data + *ret_at, sha256, SR_MANIFEST_HASH_BYTES);
         if (order == 0) {
             return true;
         }
@@ -256,119 +256,119 @@ static bool find_named(const struct sr_planning *planning,
     return false;
 }
 
-static void name(struct sr_planning *planning, const uint8_t *sha256)
+static void add_reference(struct sr_planner *planner, const uint8_t *sha256)
 {
-    struct sr_buf *named = &planning->named;
+    struct sr_buf *referenced = &planner->referenced;
     size_t at = 0;
-    if (!find_named(planning, sha256, &at)) {
-        size_t behind = named->size - at;
-        (void)sr_buf_extend(named, SR_MANIFEST_HASH_BYTES);
-        memmove(named->data + at + SR_MANIFEST_HASH_BYTES, named->data + at, behind);
-        memcpy(named->data + at, sha256, SR_MANIFEST_HASH_BYTES);
+    if (!find_reference(planner, sha256, &at)) {
+        size_t tail_bytes = referenced->size - at;
+        (void)sr_buf_extend(referenced, SR_MANIFEST_HASH_BYTES);
+        memmove(referenced->data + at + SR_MANIFEST_HASH_BYTES, referenced->data + at, tail_bytes);
+        memcpy(referenced->data + at, sha256, SR_MANIFEST_HASH_BYTES);
     }
 }
 
 /* Backups under another name of the target have sequences of their own, and may be anywhere in the
  * list. So they are named before any is judged. */
-static void name_renamed(struct sr_planning *planning, const struct sr_manifest *manifest)
+static void reference_renamed(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     const Strongroom__Manifest *body = manifest->body;
-    if (body->n_renamed_sha256 > 0 && sr_plan_by(planning, manifest) == SR_PLAN_BY_SIGNER) {
+    if (body->n_renamed_sha256 > 0 && sr_plan_signer(planner, manifest) == SR_PLAN_SIGNER_TRUSTED) {
         for (size_t i = 0; i < body->n_renamed_sha256; i++) {
-            name(planning, body->renamed_sha256[i].data);
+            add_reference(planner, body->renamed_sha256[i].data);
         }
     }
 }
 
-static void name_all(struct sr_planning *planning, const Strongroom__Manifest *body)
+static void reference_all(struct sr_planner *planner, const Strongroom__Manifest *body)
 {
     if (body->previous != NULL) {
-        name(planning, body->previous->sha256.data);
+        add_reference(planner, body->previous->sha256.data);
     }
     for (size_t i = 0; i < body->n_kept; i++) {
-        name(planning, body->kept[i]->sha256.data);
+        add_reference(planner, body->kept[i]->sha256.data);
     }
     if (body->incremental_sha256.len > 0) {
-        name(planning, body->incremental_sha256.data);
+        add_reference(planner, body->incremental_sha256.data);
     }
 }
 
 /* Whether it was named. Nobody names it once more: newer ones have been looked at before. */
-static bool take_named(struct sr_planning *planning, const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
+static bool remove_reference(struct sr_planner *planner, const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
 {
-    struct sr_buf *named = &planning->named;
+    struct sr_buf *referenced = &planner->referenced;
     size_t at = 0;
-    if (!find_named(planning, sha256, &at)) {
+    if (!find_reference(planner, sha256, &at)) {
         return false;
     }
-    named->size -= SR_MANIFEST_HASH_BYTES;
-    memmove(named->data + at, named->data + at + SR_MANIFEST_HASH_BYTES, named->size - at);
+    referenced->size -= SR_MANIFEST_HASH_BYTES;
+    memmove(referenced->data + at, referenced->data + at + SR_MANIFEST_HASH_BYTES, referenced->size - at);
     return true;
 }
 
-bool sr_plan_is_believed(struct sr_planning *planning, const struct sr_manifest *manifest)
+bool sr_plan_is_trusted(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     size_t at = 0;
-    return sr_plan_by(planning, manifest) == SR_PLAN_BY_SIGNER ||
-           find_named(planning, manifest->sha256, &at);
+    return sr_plan_signer(planner, manifest) == SR_PLAN_SIGNER_TRUSTED ||
+           find_reference(planner, manifest->sha256, &at);
 }
 
-size_t sr_plan_believe(struct sr_planning *planning, struct sr_manifest **list, size_t count)
+size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **list, size_t count)
 {
-    bool *believed = sr_calloc(count + 1, sizeof(*believed));
+    bool *trusted = sr_calloc(count + 1, sizeof(*trusted));
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        name_renamed(planning, list[i]);
+        reference_renamed(planner, list[i]);
     }
     for (size_t i = count; i-- > 0;) {
-        bool is_named = take_named(planning, list[i]->sha256);
-        believed[i] = is_named || sr_plan_by(planning, list[i]) == SR_PLAN_BY_SIGNER;
-        if (believed[i] && planning->has_former) {
-            name_all(planning, list[i]->body);
+        bool is_referenced = remove_reference(planner, list[i]->sha256);
+        trusted[i] = is_referenced || sr_plan_signer(planner, list[i]) == SR_PLAN_SIGNER_TRUSTED;
+        if (trusted[i] && planner->has_retired) {
+            reference_all(planner, list[i]->body);
         }
     }
     for (size_t i = 0; i < count; i++) {
-        if (believed[i]) {
+        if (trusted[i]) {
             list[kept++] = list[i];
         } else {
-            sr_plan_pass_over(planning, list[i]);
+            sr_plan_skip(planner, list[i]);
         }
     }
-    sr_free(believed);
+    sr_free(trusted);
     return kept;
 }
 
 /* ---- Changes behind the bound ---- */
 
-bool sr_plan_vouch(struct sr_planning *planning, struct sr_manifest *manifest)
+bool sr_plan_add_link(struct sr_planner *planner, struct sr_manifest *manifest)
 {
     const Strongroom__ManifestLink *previous = manifest->body->previous;
-    struct voucher voucher = {.has_previous = previous != NULL,
-                              .is_believed = sr_plan_is_believed(planning, manifest)};
-    memcpy(voucher.sha256, manifest->sha256, sizeof(voucher.sha256));
+    struct chain_link chain_link = {.has_previous = previous != NULL,
+                              .is_trusted = sr_plan_is_trusted(planner, manifest)};
+    memcpy(chain_link.sha256, manifest->sha256, sizeof(chain_link.sha256));
     if (previous != NULL) {
-        memcpy(voucher.previous, previous->sha256.data, sizeof(voucher.previous));
+        memcpy(chain_link.previous, previous->sha256.data, sizeof(chain_link.previous));
     }
-    sr_buf_append(&planning->vouchers, &voucher, sizeof(voucher));
+    sr_buf_append(&planner->links, &chain_link, sizeof(chain_link));
     sr_manifest_free(manifest);
-    return !voucher.is_believed;
+    return !chain_link.is_trusted;
 }
 
-void sr_plan_hear_vouchers(struct sr_planning *planning)
+void sr_plan_resolve_links(struct sr_planner *planner)
 {
-    const struct voucher *list = (const struct voucher *)(const void *)planning->vouchers.data;
-    for (size_t i = planning->vouchers.size / sizeof(*list); i-- > 0;) {
-        bool is_named = take_named(planning, list[i].sha256);
-        if ((is_named || list[i].is_believed) && list[i].has_previous) {
-            name(planning, list[i].previous);
+    const struct chain_link *list = (const struct chain_link *)(const void *)planner->links.data;
+    for (size_t i = planner->links.size / sizeof(*list); i-- > 0;) {
+        bool is_referenced = remove_reference(planner, list[i].sha256);
+        if ((is_referenced || list[i].is_trusted) && list[i].has_previous) {
+            add_reference(planner, list[i].previous);
         }
     }
-    sr_buf_close(&planning->vouchers);
+    sr_buf_close(&planner->links);
 }
 
-void sr_plan_signer_close(struct sr_planning *planning)
+void sr_plan_signer_close(struct sr_planner *planner)
 {
-    sr_buf_close(&planning->vouchers);
-    sr_buf_close(&planning->named);
-    sr_buf_close(&planning->keys);
+    sr_buf_close(&planner->links);
+    sr_buf_close(&planner->referenced);
+    sr_buf_close(&planner->keys);
 }

@@ -29,11 +29,11 @@ static bool is_stopped(const struct test_run *test_run)
     return stop != NULL && atomic_load(stop);
 }
 
-static void report_progress(const struct test_run *test_run, const char *doing, uint64_t done,
+static void report_progress(const struct test_run *test_run, const char *phase, uint64_t done,
                           uint64_t size)
 {
     if (test_run->options->progress != NULL) {
-        test_run->options->progress(test_run->options->arg, doing, done, size);
+        test_run->options->progress(test_run->options->arg, phase, done, size);
     }
 }
 
@@ -64,7 +64,7 @@ static void name_archive(struct test_run *test_run, uint64_t cluster_id, const c
     test_run->is_known = true;
 }
 
-static void begin_test(struct test_run *test_run)
+static void start_test(struct test_run *test_run)
 {
     const struct sr_restore_test_options *options = test_run->options;
     struct sr_restore_test_result *result = test_run->result;
@@ -93,7 +93,7 @@ static int plan_once(struct test_run *test_run, struct sr_err *err)
     report_progress(test_run, "looking at what is there", 0, 0);
     sr_plan_free(test_run->plan);
     test_run->plan = NULL;
-    return sr_plan_make(options->target, &plan_options, &test_run->plan, err);
+    return sr_plan_create(options->target, &plan_options, &test_run->plan, err);
 }
 
 static int check_base(struct test_run *test_run, struct sr_err *err)
@@ -115,7 +115,7 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
     return SR_OK;
 }
 
-static bool may_be_passing(int status)
+static bool may_be_transient(int status)
 {
     return status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_REJECTED;
 }
@@ -123,7 +123,7 @@ static bool may_be_passing(int status)
 static int make_plan(struct test_run *test_run, struct sr_err *err)
 {
     int status = plan_once(test_run, err);
-    for (int i = 1; i < PLANS_MAX && may_be_passing(status) && !is_stopped(test_run); i++) {
+    for (int i = 1; i < PLANS_MAX && may_be_transient(status) && !is_stopped(test_run); i++) {
         (void)sr_clock_sleep(PAUSE_MS, test_run->options->stop);
         status = plan_once(test_run, err);
     }
@@ -203,20 +203,20 @@ static int restore(struct test_run *test_run, struct sr_err *err)
 /* ---- The result ---- */
 
 /* Whether @status is the fault of the backup. Otherwise @err says what is wrong. */
-static bool is_verdict(const struct test_run *test_run, int status, struct sr_err *err)
+static bool is_backup_fault(const struct test_run *test_run, int status, struct sr_err *err)
 {
     struct sr_err other = {0};
-    bool says_so = status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
+    bool is_fault = status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
                    status == SR_FORMAT;
     /* The cluster's own secret must decrypt its backups; a recovery key may be foreign. */
-    says_so = says_so || (status == SR_KEY && test_run->options->keys.secret != NULL);
-    if (!says_so || !test_run->is_known || is_stopped(test_run)) {
+    is_fault = is_fault || (status == SR_KEY && test_run->options->keys.secret != NULL);
+    if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
         return false;
     }
     /* A target that is gone, or refuses us, gives the same statuses. So probe it. */
-    struct sr_target *of_keys = test_run->options->subjects.target;
+    struct sr_target *key_target = test_run->options->subjects.target;
     if (sr_target_probe(test_run->options->target, false, &other) != SR_OK ||
-        (of_keys != NULL && sr_target_probe(of_keys, false, &other) != SR_OK)) {
+        (key_target != NULL && sr_target_probe(key_target, false, &other) != SR_OK)) {
         *err = other;
         return false;
     }
@@ -233,16 +233,16 @@ static void set_reason(struct sr_restore_test_result *result, const char *text)
     }
     for (size_t i = 0; i < size; i++) {
         unsigned char before = i == 0 ? 0 : (unsigned char)result->reason[i - 1];
-        bool shows = sr_manifest_text_may_have(before, (unsigned char)text[i]);
-        result->reason[i] = (char)(shows ? text[i] : '?');
+        bool is_printable = sr_manifest_is_text_byte(before, (unsigned char)text[i]);
+        result->reason[i] = (char)(is_printable ? text[i] : '?');
     }
     result->reason[size] = 0;
 }
 
-static int conclude(struct test_run *test_run, int status, struct sr_err *err)
+static int finish_test(struct test_run *test_run, int status, struct sr_err *err)
 {
     struct sr_restore_test_result *result = test_run->result;
-    if (status != SR_OK && !is_verdict(test_run, status, err)) {
+    if (status != SR_OK && !is_backup_fault(test_run, status, err)) {
         return err->status == SR_OK ? status : err->status;
     }
     result->body.success = status == SR_OK;
@@ -278,15 +278,15 @@ int sr_restore_test(const struct sr_restore_test_options *options,
     struct test_run test_run = {.options = options, .result = sr_zalloc(sizeof(*test_run.result))};
     test_run.fetch = (struct sr_fetch){.target = options->target,
                                       .dir = test_run.fetched,
-                                      .can_wait = true,
+                                      .is_background = true,
                                       .stopping = options->stop,
                                       .progress = on_fetch,
                                       .arg = &test_run};
-    begin_test(&test_run);
-    int status = conclude(&test_run, run_test(&test_run, err), err);
+    start_test(&test_run);
+    int status = finish_test(&test_run, run_test(&test_run, err), err);
     sr_plan_free(test_run.plan);
     sr_keyring_close(test_run.keyring);
-    (void)sr_copy_remove_slowly(options->work, options->stop, &ignored);
+    (void)sr_tree_remove_slowly(options->work, options->stop, &ignored);
     if (status == SR_OK) {
         *ret = test_run.result;
     } else {

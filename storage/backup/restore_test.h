@@ -45,7 +45,7 @@ struct sr_restore_test_options {
     const atomic_bool *stop; /* stop soon, with SR_CLOSED; NULL: never */
     /* Called from time to time with the current step in a few words. @size 0: not known. NULL: not
      * called. */
-    void (*progress)(void *arg, const char *doing, uint64_t done, uint64_t size);
+    void (*progress)(void *arg, const char *phase, uint64_t done, uint64_t size);
 };
 
 struct sr_restore_test_result {

@@ -78,7 +78,7 @@ int sr_restore_test_make_workdir(struct test_run *test_run, struct sr_err *err)
     if ((status = join_path(test_run->fetched, work, "fetched", err)) != SR_OK ||
         (status = join_path(test_run->state, work, "state", err)) != SR_OK ||
         (status = join_path(test_run->keyring_path, work, "keyring", err)) != SR_OK ||
-        (status = sr_copy_remove_slowly(work, test_run->options->stop, err)) != SR_OK ||
+        (status = sr_tree_remove_slowly(work, test_run->options->stop, err)) != SR_OK ||
         (status = make_dir(work, err)) != SR_OK ||
         (status = make_dir(test_run->fetched, err)) != SR_OK ||
         (status = make_dir(test_run->state, err)) != SR_OK) {

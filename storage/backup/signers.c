@@ -12,18 +12,18 @@
 #include "storage/keys/succession.h"
 
 /* From the signer back: nobody before a link that does not hold is followed by it. */
-bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES])
+bool sr_signers_include(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES])
 {
     const uint8_t *next = manifest->public_key;
     for (size_t i = manifest->body->n_retired_keys; i > 0; i--) {
-        const Strongroom__RetiredKey *former = manifest->body->retired_keys[i - 1];
-        if (!sr_rotation_chain_verify(former->public_key.data, former->signature.data, next)) {
+        const Strongroom__RetiredKey *previous = manifest->body->retired_keys[i - 1];
+        if (!sr_rotation_chain_verify(previous->public_key.data, previous->signature.data, next)) {
             return false;
         }
-        if (memcmp(former->public_key.data, key, SR_SIGNING_BYTES) == 0) {
+        if (memcmp(previous->public_key.data, key, SR_SIGNING_BYTES) == 0) {
             return true;
         }
-        next = former->public_key.data;
+        next = previous->public_key.data;
     }
     return false;
 }
@@ -50,14 +50,14 @@ void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__Back
     size_t first = before > max ? before - max : 0;
     sr_check(catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX);
     for (size_t i = first; i < before; i++) {
-        Strongroom__RetiredKey *former = &builder->former[i - first];
-        strongroom__retired_key__init(former);
-        former->public_key = catalog->retired_keys[i]->public_key;
-        former->signature = catalog->retired_keys[i]->signature;
-        builder->former_list[i - first] = former;
+        Strongroom__RetiredKey *previous = &builder->previous_keys[i - first];
+        strongroom__retired_key__init(previous);
+        previous->public_key = catalog->retired_keys[i]->public_key;
+        previous->signature = catalog->retired_keys[i]->signature;
+        builder->previous_key_list[i - first] = previous;
     }
     manifest->n_retired_keys = before - first;
-    manifest->retired_keys = builder->former_list;
+    manifest->retired_keys = builder->previous_key_list;
     for (size_t i = 0;
          manifest->kind == SR_ARCHIVE_FULL && manifest->n_retired_keys > 0 && i < catalog->n_chain;
          i++) {

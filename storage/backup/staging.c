@@ -50,11 +50,11 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
     staged = sr_zalloc(sizeof(*staged));
     staged->options = *options;
     sr_buf_append(&staged->configuration, options->configuration.data, options->configuration.size);
-    sr_buf_append(&staged->record, options->record.data, options->record.size);
+    sr_buf_append(&staged->membership, options->membership.data, options->membership.size);
     staged->new_cluster = (struct sr_snapshot_new_cluster){
         .from_cluster_id = options->from_cluster_id,
         .configuration = {staged->configuration.data, staged->configuration.size},
-        .membership = {staged->record.data, staged->record.size}};
+        .membership = {staged->membership.data, staged->membership.size}};
     staged->hash = sr_statehash_new();
     staged->sum = EVP_MD_CTX_new();
     sr_check(staged->sum != NULL && EVP_DigestInit_ex2(staged->sum, EVP_sha256(), NULL) == 1);
@@ -84,8 +84,8 @@ void sr_staged_close(struct sr_staged *staged)
     sr_statehash_free(staged->hash);
     EVP_MD_CTX_free(staged->sum);
     sr_buf_close(&staged->configuration);
-    sr_buf_close(&staged->record);
-    sr_buf_wipe(&staged->audit_record);
+    sr_buf_close(&staged->membership);
+    sr_buf_wipe(&staged->audit_state);
     sr_free(staged);
 }
 
@@ -115,7 +115,7 @@ int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struc
 
 /* ---- Archives ---- */
 
-static int follows(const struct sr_staged *staged, const struct sr_archive_header *header,
+static int check_continuity(const struct sr_staged *staged, const struct sr_archive_header *header,
                    struct sr_err *err)
 {
     bool full = header->kind == SR_ARCHIVE_FULL;
@@ -156,7 +156,7 @@ static int follows(const struct sr_staged *staged, const struct sr_archive_heade
 int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *header,
                     struct sr_err *err)
 {
-    int status = follows(staged, header, err);
+    int status = check_continuity(staged, header, err);
 
     if (status != SR_OK) {
         return sr_err_prefix(err, "stage an archive");
@@ -165,7 +165,7 @@ int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *he
     staged->phase = header->kind == SR_ARCHIVE_FULL ? SR_STAGED_FULL : SR_STAGED_INCREMENTAL;
     staged->base = staged->state.revision;
     staged->added = false;
-    staged->mark = (struct sr_time_marker){0};
+    staged->marker = (struct sr_time_marker){0};
     return SR_OK;
 }
 
@@ -287,13 +287,13 @@ int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_sour
 /* ---- Finish ---- */
 
 /* The header of the final state, with the bump. */
-static void make_final(const struct sr_staged *staged, struct sr_snapshot_header *ret)
+static void build_final_header(const struct sr_staged *staged, struct sr_snapshot_header *ret)
 {
     *ret = staged->writer->point;
     ret->state = staged->state;
-    if (staged->audit_record.size > 0) {
+    if (staged->audit_state.size > 0) {
         ret->system_records[SR_SYSTEM_AUDIT].packed =
-            (struct sr_bytes){staged->audit_record.data, staged->audit_record.size};
+            (struct sr_bytes){staged->audit_state.data, staged->audit_state.size};
     }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);
@@ -307,14 +307,14 @@ static void make_final(const struct sr_staged *staged, struct sr_snapshot_header
     sr_snapshot_new_cluster_header(&staged->new_cluster, staged->options.writer.cluster_id, ret);
 }
 
-static int make_whole(struct sr_staged *staged, struct sr_err *err)
+static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_snapshot_writer *writer = staged->writer;
     struct sr_snapshot_header header;
     int status = sr_snapshot_writer_flush(writer, false, err); /* finish a flush that ran out of
                                                                 * space */
 
-    make_final(staged, &header);
+    build_final_header(staged, &header);
     if (status == SR_OK && !staged->pinned) {
         status = sr_pin_begin(writer->store, &staged->pin, err);
         staged->pinned = status == SR_OK;
@@ -325,12 +325,12 @@ static int make_whole(struct sr_staged *staged, struct sr_err *err)
     if (status == SR_OK) {
         status = sr_snapshot_writer_flush(writer, true, err);
     }
-    return status == SR_OK ? sr_store_index_rest(writer->store, err) : status;
+    return status == SR_OK ? sr_store_drain_index_buffer(writer->store, err) : status;
 }
 
 static int finish_state(struct sr_staged *staged, struct sr_err *err)
 {
-    int status = make_whole(staged, err);
+    int status = flush_final_state(staged, err);
 
     if (status != SR_OK) {
         return status;
@@ -380,7 +380,7 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
         return sr_err_prefix(err, "stage an archive");
     }
     if (status == SR_OK) {
-        status = sr_staged_take_subjects(staged, err);
+        status = sr_staged_import_subjects(staged, err);
     }
     if (status == SR_OK) {
         fill_result(staged, ret);

@@ -30,7 +30,7 @@ static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_
 {
     int status;
 
-    sr_check(revision > staged->state.revision); /* is_there has skipped the others */
+    sr_check(revision > staged->state.revision); /* is_staged has skipped the others */
     status = end_link(staged, err);
     if (status == SR_OK) {
         status = sr_snapshot_writer_flush(staged->writer, false, err);
@@ -51,7 +51,7 @@ static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_
 /* A lease may have been granted after one backup and ended before the next. If the restore stops in
  * between, its keys are there, but nobody knows its TTL any more. It gets a short one, since it did
  * not live for long. */
-static void keep_lease(struct sr_store *store, const struct sr_version *version)
+static void ensure_lease(struct sr_store *store, const struct sr_version *version)
 {
     struct sr_lease lease = {
         .id = version->lease, .ttl = LOST_TTL, .revision = version->mod_revision};
@@ -80,7 +80,7 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     if (status != SR_OK) {
         return status;
     }
-    keep_lease(staged->writer->store, header);
+    ensure_lease(staged->writer->store, header);
     sr_writer_add(staged->writer->store, version->key, version->value, header);
     sr_statehash_event(staged->hash, version->key, version->value, header);
     staged->next_sub = header->sub + 1;
@@ -90,7 +90,7 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
 }
 
 /* Whether the version is there already: from before this archive, or from the same chunk. */
-static bool is_there(const struct sr_staged *staged, const struct sr_version *version)
+static bool is_staged(const struct sr_staged *staged, const struct sr_version *version)
 {
     return version->mod_revision <= staged->base ||
            version->mod_revision < staged->state.revision ||
@@ -108,7 +108,7 @@ static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct s
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
         size_t start = reader.offset;
         status = sr_snapshot_version_read(&reader, &version, err);
-        if (status != SR_OK || is_there(staged, &version.version)) {
+        if (status != SR_OK || is_staged(staged, &version.version)) {
             continue;
         }
         if (bound > 0 && version.version.mod_revision > bound) {
@@ -150,7 +150,7 @@ static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_
 static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
-    struct sr_remembered *item = NULL;
+    struct sr_dedup_entry *item = NULL;
     int status = end_link(staged, err);
 
     if (status == SR_OK) {
@@ -183,11 +183,11 @@ static void begin_audit(struct sr_staged *staged, const struct sr_incremental_he
     bool is_newer = info->audit.head.number > head;
 
     staged->added = is_newer && info->until == staged->state.revision;
-    staged->takes_audit = is_newer && info->audit.base.number <= head;
-    if (staged->takes_audit) {
+    staged->imports_audit = is_newer && info->audit.base.number <= head;
+    if (staged->imports_audit) {
         staged->state.audit = header->audit_log;
-        sr_buf_clear(&staged->audit_record);
-        sr_buf_append(&staged->audit_record, header->audit_record.data, header->audit_record.size);
+        sr_buf_clear(&staged->audit_state);
+        sr_buf_append(&staged->audit_state, header->audit_record.data, header->audit_record.size);
     }
 }
 
@@ -197,36 +197,36 @@ static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_e
     int status = sr_snapshot_writer_flush(staged->writer, false, err);
 
     (void)sr_read_u8(&reader); /* its kind */
-    return status == SR_OK && staged->takes_audit
+    return status == SR_OK && staged->imports_audit
                ? sr_snapshot_writer_put_audit(staged->writer, &reader, err)
                : status;
 }
 
 /* ---- Chunks ---- */
 
-static void pass_mark(struct sr_staged *staged)
+static void advance_marker(struct sr_staged *staged)
 {
-    if (staged->mark.revision > 0 && staged->mark.revision <= staged->state.revision) {
-        staged->time_ms = staged->mark.time_ms;
+    if (staged->marker.revision > 0 && staged->marker.revision <= staged->state.revision) {
+        staged->time_ms = staged->marker.time_ms;
     }
 }
 
-static int put_mark(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+static int put_marker(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     uint64_t bound = staged->options.until_ms;
-    struct sr_time_marker mark;
-    int status = sr_time_marker_unpack(data, &mark, err);
+    struct sr_time_marker marker;
+    int status = sr_time_marker_unpack(data, &marker, err);
 
     if (status != SR_OK) {
         return status;
     }
-    pass_mark(staged);
+    advance_marker(staged);
     /* What is there already cannot be undone, so a mark that only covers that does not stop. */
-    if (bound > 0 && mark.time_ms > bound && mark.revision > staged->base) {
+    if (bound > 0 && marker.time_ms > bound && marker.revision > staged->base) {
         staged->stopped = true;
     }
     if (!staged->stopped) {
-        staged->mark = mark;
+        staged->marker = marker;
     }
     return SR_OK;
 }
@@ -248,7 +248,7 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         status = put_audit(staged, chunk->data, err);
         break;
     case SR_INCREMENTAL_MARKER:
-        status = put_mark(staged, chunk->data, err);
+        status = put_marker(staged, chunk->data, err);
         break;
     case SR_SNAPSHOT_LEASES:
         status = put_leases(staged, chunk->data, err);
@@ -267,7 +267,7 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
 
 /* All changes are there, so take over the state at their end. It includes operations that leave no
  * version, such as compactions. */
-static void take_point(struct sr_staged *staged)
+static void apply_end_state(struct sr_staged *staged)
 {
     const struct sr_incremental_info *incremental = &staged->incremental;
     struct sr_state *state = &staged->state;
@@ -290,9 +290,9 @@ int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    pass_mark(staged);
+    advance_marker(staged);
     if (staged->added && !staged->stopped) {
-        take_point(staged);
+        apply_end_state(staged);
     }
     return SR_OK;
 }

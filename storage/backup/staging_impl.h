@@ -24,7 +24,7 @@ enum sr_staged_phase {
 struct sr_staged {
     struct sr_staged_options options;
     struct sr_buf configuration;
-    struct sr_buf record;
+    struct sr_buf membership;
     struct sr_snapshot_new_cluster new_cluster;
     struct sr_snapshot_writer *writer;
     enum sr_staged_phase phase;
@@ -38,14 +38,14 @@ struct sr_staged {
     uint64_t versions;
     uint64_t requests;
     uint64_t time_ms;
-    struct sr_buf audit_record; /* empty: that of the full backup */
+    struct sr_buf audit_state; /* empty: that of the full backup */
     uint64_t erased, keyless;   /* as in struct sr_staged_result */
     EVP_MD_CTX *sum;            /* over all versions, as they were put */
 
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;
-    struct sr_time_marker mark;
-    bool takes_audit; /* its audit entries go on where ours end */
+    struct sr_time_marker marker;
+    bool imports_audit; /* its audit entries go on where ours end */
     int64_t base;     /* the last revision before this archive */
     bool stopped;     /* the bound is reached; never reset */
     bool link_open;   /* the hash of the last revision is being made */
@@ -65,7 +65,7 @@ int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struc
 
 /* staging_subjects.c: give the verified state its subjects' keys, and delete the records of erased
  * subjects. SR_CORRUPT, SR_CLOSED, SR_NO_SPACE. It cannot be repeated. */
-int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err);
+int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err);
 
 /* staging_verify.c: read all versions back from disk and compare them with what was put. Then read
  * everything that a snapshot would need. SR_CORRUPT, SR_CLOSED. */

@@ -32,7 +32,7 @@ void sr_subject_keys_name(struct sr_subject_keys_name *name)
 }
 
 /* The number behind the next character. */
-static uint64_t take_number(const char **at)
+static uint64_t parse_number(const char **at)
 {
     char *end = NULL;
     uint64_t number = strtoull(*at + (**at != 0), &end, 16);
@@ -43,12 +43,12 @@ static uint64_t take_number(const char **at)
 bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 {
     const char *at = text + strnlen(text, strlen(FOLDER));
-    ret->lineage = take_number(&at);
-    ret->cluster_id = take_number(&at);
-    ret->point.epoch = (uint32_t)take_number(&at);
-    ret->index = take_number(&at);
-    ret->point.rows = (uint32_t)take_number(&at);
-    ret->key_tag = take_number(&at);
+    ret->lineage = parse_number(&at);
+    ret->cluster_id = parse_number(&at);
+    ret->point.epoch = (uint32_t)parse_number(&at);
+    ret->index = parse_number(&at);
+    ret->point.rows = (uint32_t)parse_number(&at);
+    ret->key_tag = parse_number(&at);
     sr_subject_keys_name(ret);
     return strcmp(ret->text, text) == 0;
 }
@@ -56,18 +56,18 @@ bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 /* ---- Packing ---- */
 
 /* A restored cluster completes open erasures with its own members and targets. */
-static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState record,
+static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState erasure_state,
                       struct sr_subjects *table, struct sr_buf *out, struct sr_err *err)
 {
-    record.n_members = record.n_targets = 0;
-    size_t size = strongroom__erasure_state__get_packed_size(&record);
+    erasure_state.n_members = erasure_state.n_targets = 0;
+    size_t size = strongroom__erasure_state__get_packed_size(&erasure_state);
     sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
                             SR_ARCHIVE_WRAPPED_BYTES_MAX);
     sr_buf_append_u32(out, (uint32_t)size);
-    (void)strongroom__erasure_state__pack(&record, sr_buf_extend(out, size));
+    (void)strongroom__erasure_state__pack(&erasure_state, sr_buf_extend(out, size));
     int status = SR_OK;
     for (uint32_t first = 0; status == SR_OK && first <= point.rows;
-         first += SR_SUBJECT_PIECE_ROWS) {
+         first += SR_SUBJECT_CHUNK_ROWS) {
         status = sr_subjects_pack(table, point, first, out, err);
     }
     return status;
@@ -137,12 +137,12 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
 }
 
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
-                         const Strongroom__ErasureState *record, struct sr_subjects *table,
+                         const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
                          const struct sr_archive_keyring *keyring,
                          const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err)
 {
-    int status = pack_plain(name->point, *record, table, ret_file, err);
+    int status = pack_plain(name->point, *erasure_state, table, ret_file, err);
     return status == SR_OK ? sr_object_encrypt(name->text, keyring, catalog, ret_file, err) : status;
 }
 
@@ -151,23 +151,23 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
 static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
                        const char *fingerprint)
 {
-    Strongroom__Manifest line = {.retired_keys = body->retired_keys,
+    Strongroom__Manifest chain = {.retired_keys = body->retired_keys,
                                  .n_retired_keys = body->n_retired_keys};
-    struct sr_manifest signers = {.body = &line};
+    struct sr_manifest signers = {.body = &chain};
     const uint8_t *known = NULL;
     memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
     for (size_t i = 0; i < body->n_retired_keys; i++) {
-        const Strongroom__RetiredKey *former = body->retired_keys[i];
-        if (i == SR_BACKUP_RETIRED_KEYS_MAX || former->public_key.len != SR_SIGNING_BYTES ||
-            former->signature.len != SR_SIGNATURE_BYTES) {
+        const Strongroom__RetiredKey *previous = body->retired_keys[i];
+        if (i == SR_BACKUP_RETIRED_KEYS_MAX || previous->public_key.len != SR_SIGNING_BYTES ||
+            previous->signature.len != SR_SIGNATURE_BYTES) {
             return false;
         }
-        known = sr_fingerprint_matches(fingerprint, former->public_key.data)
-                    ? former->public_key.data
+        known = sr_fingerprint_matches(fingerprint, previous->public_key.data)
+                    ? previous->public_key.data
                     : known;
     }
     return sr_fingerprint_matches(fingerprint, signer) ||
-           (known != NULL && sr_signers_have(&signers, known));
+           (known != NULL && sr_signers_include(&signers, known));
 }
 
 static int check_body(const Strongroom__SubjectKeys *body, const char *name,

@@ -53,11 +53,11 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
 /* In place of a fingerprint, for a caller that authenticates the content by a trusted hash. */
 extern const char SR_OBJECT_ANY_SIGNER[];
 
-/* Make the object @name of @record and @table, for the keys of @keyring, in the empty @ret_file, which
+/* Make the object @name of @erasure_state and @table, for the keys of @keyring, in the empty @ret_file, which
  * the caller wipes. @catalog says who signed before. SR_REJECTED: as sr_subjects_pack. SR_CRYPTO.
  */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
-                         const Strongroom__ErasureState *record, struct sr_subjects *table,
+                         const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
                          const struct sr_archive_keyring *keyring,
                          const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err);
@@ -84,7 +84,7 @@ struct sr_subject_source {
 };
 
 /* Raise @needed, zeros at first, to the object that a manifest has @named, if that is newer. */
-void sr_subject_keys_need(struct sr_subject_keys_name *needed, const char *named);
+void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
 /* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of the
  * backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_subject_keys_get. */
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,

@@ -15,7 +15,7 @@
 /* A cluster that runs may replace the object after it was listed. */
 #define LISTINGS_MAX 4
 
-static int take_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct sr_subject_keys_list *list = arg;
     if (list->count == OBJECTS_MAX) {
@@ -34,7 +34,7 @@ static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_ta
     char prefix[32];
     (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
     list->count = 0;
-    return list_objects(target, prefix, take_name, list, err);
+    return list_objects(target, prefix, add_name, list, err);
 }
 
 int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
@@ -67,7 +67,7 @@ int sr_subject_keys_get(struct sr_target *target, const char *name, const char *
     return status;
 }
 
-void sr_subject_keys_need(struct sr_subject_keys_name *needed, const char *named)
+void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named)
 {
     struct sr_subject_keys_name name;
     if (sr_subject_keys_parse(named, &name) && name.point.epoch > needed->point.epoch) {
@@ -92,22 +92,22 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
         }
         status = sr_err_set(err, SR_NOT_FOUND, "%s has neither %s nor a newer one",
                             sr_target_title(target), needed->text);
-        uint32_t least = source->may_be_stale ? 1 : needed->point.epoch;
+        uint32_t min_epoch = source->may_be_stale ? 1 : needed->point.epoch;
         for (size_t i = list.count;
              i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_KEY); i--) {
             const struct sr_subject_keys_name *name = &list.names[i - 1];
-            struct sr_err why = {0};
-            if (name->point.epoch < least ||
+            struct sr_err cause = {0};
+            if (name->point.epoch < min_epoch ||
                 (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
                 continue;
             }
             int got = sr_subject_keys_get(target, name->text, fingerprint, has_key ? &keyring : NULL,
-                                          ret, &why);
+                                          ret, &cause);
             /* A whole one for other recovery keys is not lost, and none of an earlier epoch
              * replaces it. */
-            least = got == SR_KEY && !source->may_be_stale ? name->point.epoch : least;
+            min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;
             if (got == SR_OK || status != SR_KEY) {
-                status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", why.text);
+                status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
             }
         }
     }
@@ -120,12 +120,12 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
                         struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_name needed = {0};
-    sr_subject_keys_need(&needed, plan->reach_keys);
+    sr_subject_keys_require(&needed, plan->newest_keys);
     for (size_t i = 0; i < plan->full_count; i++) {
-        sr_subject_keys_need(&needed, plan->full[i]->body->subject_keys);
+        sr_subject_keys_require(&needed, plan->full[i]->body->subject_keys);
     }
     for (size_t i = 0; i < plan->incremental_count; i++) {
-        sr_subject_keys_need(&needed, plan->incrementals[i]->body->subject_keys);
+        sr_subject_keys_require(&needed, plan->incrementals[i]->body->subject_keys);
     }
     if (needed.point.epoch == 0) {
         return SR_OK;

@@ -24,7 +24,7 @@ struct sr_verify {
     struct sr_restore_options options;
     const struct sr_recovery_private *key; /* NULL: compare digests only */
     struct sr_subject_source subjects;
-    size_t slice;                /* incremental manifests read at a time; 0: 4096, some 40 MB */
+    size_t batch_size;                /* incremental manifests read at a time; 0: 4096, some 40 MB */
     const atomic_bool *stopping; /* NULL: never. Set it from any thread: SR_CLOSED, soon */
     /* Called after each archive, on any thread, but never on two at once. @fault: NULL if the
      * archive is good, otherwise a sentence. NULL: not called. */

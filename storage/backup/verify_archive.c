@@ -28,7 +28,7 @@ static const uint8_t no_hash[SR_MANIFEST_HASH_BYTES];
 
 /* ---- Groups ---- */
 
-static int take_piece(void *arg, const void *data, size_t size, struct sr_err *err)
+static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     struct stream *stream = arg;
     if (size > stream->group_size - stream->filled) {
@@ -43,7 +43,7 @@ static int take_piece(void *arg, const void *data, size_t size, struct sr_err *e
 }
 
 /* The object ends before the group does. Find out how long it is. */
-static int explain_end(const struct stream *stream, struct sr_err *err)
+static int diagnose_short_object(const struct stream *stream, struct sr_err *err)
 {
     const Strongroom__Manifest *body = stream->manifest->body;
     struct sr_target_object object;
@@ -65,9 +65,9 @@ static int get_group(struct stream *stream, struct sr_err *err)
     struct sr_err local = {0};
     stream->filled = 0;
     int status = sr_target_get(stream->target, body->object, stream->offset,
-                               last ? 0 : stream->group_size, take_piece, stream, &local);
+                               last ? 0 : stream->group_size, on_data, stream, &local);
     if (status == SR_INVALID) {
-        status = explain_end(stream, &local);
+        status = diagnose_short_object(stream, &local);
     }
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, status, "truncated: it is not there, although its manifest is");

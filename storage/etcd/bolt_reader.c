@@ -75,7 +75,7 @@ static int read_at(const struct sr_bolt_reader *reader, uint64_t offset, uint8_t
 /* ---- The first pages ---- */
 
 /* Take the meta page at @offset, if it is good and newer than *txn. */
-static void take_meta(struct sr_bolt_reader *reader, uint64_t offset, uint64_t *txn, bool *found)
+static void read_meta(struct sr_bolt_reader *reader, uint64_t offset, uint64_t *txn, bool *found)
 {
     uint8_t page[BOLT_HEADER_BYTES + BOLT_META_BYTES];
     const uint8_t *meta = page + BOLT_HEADER_BYTES;
@@ -97,10 +97,10 @@ static int find_meta(struct sr_bolt_reader *reader, struct sr_err *err)
 {
     uint64_t txn = 0;
     bool found = false;
-    take_meta(reader, 0, &txn, &found);
+    read_meta(reader, 0, &txn, &found);
     /* The second one is on the second page, and only the first one tells how large pages are. */
     for (uint64_t size = 512; size <= BOLT_PAGE_BYTES_MAX; size *= 2) {
-        take_meta(reader, size, &txn, &found);
+        read_meta(reader, size, &txn, &found);
     }
     if (!found) {
         return sr_err_set(err, SR_FORMAT, "it is no database of etcd");
@@ -192,7 +192,7 @@ static int walk_bucket(struct walk *walk, struct sr_bytes value, uint64_t id, si
     return walk_page(&inside, page, id, level, err);
 }
 
-static int take_leaf(struct walk *walk, uint32_t flags, struct sr_bytes key, struct sr_bytes value,
+static int visit_leaf(struct walk *walk, uint32_t flags, struct sr_bytes key, struct sr_bytes value,
                      uint64_t id, size_t level, struct sr_err *err)
 {
     bool is_bucket = (flags & BOLT_LEAF_IS_BUCKET) != 0;
@@ -206,7 +206,7 @@ static int take_leaf(struct walk *walk, uint32_t flags, struct sr_bytes key, str
 }
 
 /* @element is one of @page, which has the bytes up to @end. */
-static int take_element(struct walk *walk, const uint8_t *element, const uint8_t *end, bool is_leaf,
+static int visit_element(struct walk *walk, const uint8_t *element, const uint8_t *end, bool is_leaf,
                         uint64_t id, size_t level, struct sr_err *err)
 {
     uint32_t position = get_le32(element + (is_leaf ? 4 : 0));
@@ -218,7 +218,7 @@ static int take_element(struct walk *walk, const uint8_t *element, const uint8_t
     }
     struct sr_bytes key = {element + position, key_size};
     struct sr_bytes value = {element + position + key_size, value_size};
-    return is_leaf ? take_leaf(walk, get_le32(element), key, value, id, level, err)
+    return is_leaf ? visit_leaf(walk, get_le32(element), key, value, id, level, err)
                    : walk_tree(walk, get_le64(element + 8), level + 1, err);
 }
 
@@ -238,7 +238,7 @@ static int walk_page(struct walk *walk, struct sr_bytes page, uint64_t id, size_
     int status = SR_OK;
     for (size_t i = 0; status == SR_OK && i < count; i++) {
         const uint8_t *element = page.data + BOLT_HEADER_BYTES + i * BOLT_ELEMENT_BYTES;
-        status = take_element(walk, element, page.data + page.size, flags == BOLT_PAGE_LEAF, id,
+        status = visit_element(walk, element, page.data + page.size, flags == BOLT_PAGE_LEAF, id,
                               level, err);
     }
     return status;

@@ -96,10 +96,10 @@ static size_t node_bytes(const struct node *node)
     return BOLT_HEADER_BYTES + count_elements(node) * BOLT_ELEMENT_BYTES + node->data.size;
 }
 
-static void pack_element(struct sr_buf *page, const struct element *element, size_t behind,
+static void pack_element(struct sr_buf *page, const struct element *element, size_t remaining,
                          bool is_leaf)
 {
-    size_t position = behind * BOLT_ELEMENT_BYTES + element->offset;
+    size_t position = remaining * BOLT_ELEMENT_BYTES + element->offset;
     if (is_leaf) {
         append_le32(page, element->flags);
         append_le32(page, position);
@@ -142,8 +142,8 @@ static void end_node(struct sr_bolt_writer *writer, size_t level)
     struct node *node = &writer->levels[level];
     const struct element *first = (const struct element *)(const void *)node->elements.data;
     struct sr_bytes first_key = {node->data.data, first->key_size};
-    struct element above = {.key_size = first->key_size, .page = write_node(writer, level)};
-    add_element(writer, level + 1, &above, first_key, (struct sr_bytes){0});
+    struct element parent = {.key_size = first->key_size, .page = write_node(writer, level)};
+    add_element(writer, level + 1, &parent, first_key, (struct sr_bytes){0});
     sr_buf_clear(&node->elements);
     sr_buf_clear(&node->data);
 }
@@ -159,9 +159,9 @@ static void add_element(struct sr_bolt_writer *writer, size_t level, const struc
     if (count > (level > 0) && node_bytes(node) + more > BOLT_PAGE_BYTES) {
         end_node(writer, level);
     }
-    struct element placed = *element;
-    placed.offset = node->data.size;
-    sr_buf_append(&node->elements, &placed, sizeof(placed));
+    struct element stored = *element;
+    stored.offset = node->data.size;
+    sr_buf_append(&node->elements, &stored, sizeof(stored));
     sr_buf_append(&node->data, key.data, key.size);
     sr_buf_append(&node->data, value.data, value.size);
     writer->height = level > writer->height ? level : writer->height;

@@ -51,7 +51,7 @@ static int add_version(struct export *export, struct sr_snapshot_version *versio
                               (struct sr_bytes){export->value.data, export->value.size}, err);
 }
 
-static int gather_leases(struct export *export, struct sr_bytes chunk, struct sr_err *err)
+static int collect_leases(struct export *export, struct sr_bytes chunk, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(chunk.data + 1, chunk.size - 1);
     int status = SR_OK;
@@ -154,13 +154,13 @@ static int write_keys(struct export *export, struct sr_err *err)
         if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {
             status = add_versions(export, chunk.data, err);
         } else if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_LEASES) {
-            status = gather_leases(export, chunk.data, err);
+            status = collect_leases(export, chunk.data, err);
         }
     }
     return status == SR_OK ? end_bucket(export, "key", err) : status;
 }
 
-static int write_behind_keys(struct export *export, struct sr_err *err)
+static int write_after_keys(struct export *export, struct sr_err *err)
 {
     static const char *const names[] = {"lease", "members", "members_removed"};
     const struct sr_state *state = &export->header.state;
@@ -212,7 +212,7 @@ static int write_database(struct export *export, const struct sr_bolt_shape *sha
         status = write_keys(export, err);
     }
     if (status == SR_OK) {
-        status = write_behind_keys(export, err);
+        status = write_after_keys(export, err);
     }
     if (status == SR_OK) {
         status = sr_bolt_writer_finish(export->writer, ret, err);

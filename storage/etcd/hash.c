@@ -15,89 +15,89 @@
 /* A view holds pages that LMDB could use again: after so many lookups there is a new one. */
 #define LOOKUPS_PER_VIEW 1000
 
-struct hashing {
+struct hasher {
     struct sr_store *store;
     struct sr_etcd_hash *result;
     struct sr_view *view;
     unsigned lookups; /* with `view` */
-    bool all_dead;    /* no key is alive at the wanted revision */
+    bool no_live_keys;    /* no key is alive at the wanted revision */
     struct sr_buf value;
     struct sr_buf plain;
 };
 
-static int renew_view(struct hashing *hashing, struct sr_err *err)
+static int renew_view(struct hasher *hasher, struct sr_err *err)
 {
-    sr_view_close(hashing->view);
-    hashing->view = NULL;
-    hashing->lookups = 0;
-    int status = sr_view_open(hashing->store, &hashing->view, err);
-    if (status == SR_OK && sr_view_compact_revision(hashing->view) > hashing->result->revision) {
+    sr_view_close(hasher->view);
+    hasher->view = NULL;
+    hasher->lookups = 0;
+    int status = sr_view_open(hasher->store, &hasher->view, err);
+    if (status == SR_OK && sr_view_compact_revision(hasher->view) > hasher->result->revision) {
         return sr_err_set(err, SR_INVALID, "the revision has been compacted");
     }
     return status;
 }
 
-static int find_living(struct hashing *hashing, struct sr_err *err)
+static int find_live_key(struct hasher *hasher, struct sr_err *err)
 {
     static const uint8_t zero;
     const struct sr_interval all = {.end = {&zero, 1}};
     struct sr_scan *scan = NULL;
     struct sr_bytes key;
     struct sr_version version;
-    int status = sr_scan_open(hashing->view, &all, hashing->result->revision, NULL, &scan, err);
+    int status = sr_scan_open(hasher->view, &all, hasher->result->revision, NULL, &scan, err);
     if (status == SR_OK) {
         status = sr_scan_next(scan, &key, &version, err);
     }
     sr_scan_close(scan);
-    hashing->all_dead = status == SR_NOT_FOUND;
+    hasher->no_live_keys = status == SR_NOT_FOUND;
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
 /* Whether @item, which is not newer than the last compaction, counts: SR_OK, or SR_NOT_FOUND. */
-static int counts(struct hashing *hashing, const struct sr_snapshot_version *item,
+static int check_included(struct hasher *hasher, const struct sr_snapshot_version *item,
                   struct sr_err *err)
 {
-    struct sr_version living;
-    if (hashing->all_dead || item->version.tombstone) {
+    struct sr_version live;
+    if (hasher->no_live_keys || item->version.tombstone) {
         return item->version.tombstone ? SR_NOT_FOUND : SR_OK;
     }
     int status = SR_OK;
-    if (++hashing->lookups > LOOKUPS_PER_VIEW) {
-        status = renew_view(hashing, err);
+    if (++hasher->lookups > LOOKUPS_PER_VIEW) {
+        status = renew_view(hasher, err);
     }
     if (status == SR_OK) {
-        status = sr_view_get(hashing->view, item->key, hashing->result->revision, &living, err);
+        status = sr_view_get(hasher->view, item->key, hasher->result->revision, &live, err);
     }
-    return status == SR_OK && living.mod_revision != item->version.mod_revision ? SR_NOT_FOUND
+    return status == SR_OK && live.mod_revision != item->version.mod_revision ? SR_NOT_FOUND
                                                                                 : status;
 }
 
-static int add_version(struct hashing *hashing, struct sr_snapshot_version *item,
+static int add_version(struct hasher *hasher, struct sr_snapshot_version *item,
                        struct sr_err *err)
 {
-    struct sr_etcd_hash *result = hashing->result;
+    struct sr_etcd_hash *result = hasher->result;
     if (item->version.mod_revision > result->revision ||
-        sr_view_hides(hashing->view, item->key) != NULL) {
+        sr_view_hides(hasher->view, item->key) != NULL) {
         return SR_OK;
     }
     if (item->version.mod_revision <= result->compact_revision) {
-        int status = counts(hashing, item, err);
+        int status = check_included(hasher, item, err);
         if (status != SR_OK) {
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
     }
-    int status = etcd_pair_decrypt(sr_view_cipher(hashing->view), item, &hashing->plain, err);
+    int status = etcd_pair_decrypt(sr_view_cipher(hasher->view), item, &hasher->plain, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }
     uint8_t name[ETCD_TOMBSTONE_BYTES];
-    size_t name_size = etcd_pair_pack(item, name, &hashing->value);
+    size_t name_size = etcd_pair_pack(item, name, &hasher->value);
     result->hash = sr_crc32c(result->hash, name, name_size);
-    result->hash = sr_crc32c(result->hash, hashing->value.data, hashing->value.size);
+    result->hash = sr_crc32c(result->hash, hasher->value.data, hasher->value.size);
     return SR_OK;
 }
 
-static int add_chunk(struct hashing *hashing, struct sr_bytes chunk, struct sr_err *err)
+static int add_chunk(struct hasher *hasher, struct sr_bytes chunk, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(chunk.data + 1, chunk.size - 1);
     struct sr_snapshot_version item = {0};
@@ -105,14 +105,14 @@ static int add_chunk(struct hashing *hashing, struct sr_bytes chunk, struct sr_e
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
         status = sr_snapshot_version_read(&reader, &item, err);
         if (status == SR_OK) {
-            status = add_version(hashing, &item, err);
+            status = add_version(hasher, &item, err);
         }
     }
     return status;
 }
 
 /* Take the point of the snapshot from its first chunk. */
-static int begin(struct hashing *hashing, struct sr_bytes chunk, int64_t revision,
+static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision,
                  struct sr_err *err)
 {
     struct sr_snapshot_header header;
@@ -123,18 +123,18 @@ static int begin(struct hashing *hashing, struct sr_bytes chunk, int64_t revisio
     if (revision > header.state.revision) {
         return sr_err_set(err, SR_INVALID, "the revision is not there yet");
     }
-    *hashing->result =
+    *hasher->result =
         (struct sr_etcd_hash){.hash = sr_crc32c(0, "key", 3), /* the bucket's name */
                               .revision = revision == 0 ? header.state.revision : revision,
                               .compact_revision = header.state.compact_revision};
-    status = renew_view(hashing, err);
-    return status == SR_OK ? find_living(hashing, err) : status;
+    status = renew_view(hasher, err);
+    return status == SR_OK ? find_live_key(hasher, err) : status;
 }
 
 int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *stopping,
                  struct sr_etcd_hash *ret, struct sr_err *err)
 {
-    struct hashing hashing = {.store = store, .result = ret};
+    struct hasher hasher = {.store = store, .result = ret};
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
     int status = sr_snapshot_reader_open_backup(store, 0, &reader, err);
@@ -142,14 +142,14 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
         status = atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "it is to stop")
                                        : sr_snapshot_reader_next(reader, &chunk, err);
         if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_HEADER) {
-            status = begin(&hashing, chunk.data, revision, err);
+            status = begin(&hasher, chunk.data, revision, err);
         } else if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {
-            status = add_chunk(&hashing, chunk.data, err);
+            status = add_chunk(&hasher, chunk.data, err);
         }
     }
-    sr_view_close(hashing.view);
+    sr_view_close(hasher.view);
     sr_snapshot_reader_close(reader);
-    sr_buf_wipe(&hashing.value);
-    sr_buf_wipe(&hashing.plain);
+    sr_buf_wipe(&hasher.value);
+    sr_buf_wipe(&hasher.plain);
     return status;
 }

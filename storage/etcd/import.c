@@ -35,7 +35,7 @@
 #define INDEX      1
 #define TERM       1
 
-struct importing {
+struct importer {
     struct sr_import *import;
     struct sr_bolt_reader *reader;
     struct sr_staged *staged;
@@ -53,33 +53,33 @@ struct importing {
 
 static int check_digest(int fd, uint64_t size, EVP_MD_CTX *digest, struct sr_err *err)
 {
-    uint8_t piece[64 * 1024];
-    uint8_t wanted[ETCD_DIGEST_BYTES];
+    uint8_t buffer[64 * 1024];
+    uint8_t expected[ETCD_DIGEST_BYTES];
     uint8_t found[EVP_MAX_MD_SIZE];
-    bool good = EVP_DigestInit_ex(digest, EVP_sha256(), NULL) == 1;
-    for (uint64_t at = 0; good && at < size;) {
-        size_t wish = size - at < sizeof(piece) ? (size_t)(size - at) : sizeof(piece);
-        ssize_t got = pread(fd, piece, wish, (off_t)at);
+    bool ok = EVP_DigestInit_ex(digest, EVP_sha256(), NULL) == 1;
+    for (uint64_t at = 0; ok && at < size;) {
+        size_t length = size - at < sizeof(buffer) ? (size_t)(size - at) : sizeof(buffer);
+        ssize_t got = pread(fd, buffer, length, (off_t)at);
         if (got <= 0) {
             return sr_err_errno(err, SR_IO, got < 0 ? errno : EIO, "read the file");
         }
-        good = EVP_DigestUpdate(digest, piece, (size_t)got) == 1;
+        ok = EVP_DigestUpdate(digest, buffer, (size_t)got) == 1;
         at += (uint64_t)got;
     }
-    if (!good || EVP_DigestFinal_ex(digest, found, NULL) != 1) {
+    if (!ok || EVP_DigestFinal_ex(digest, found, NULL) != 1) {
         return sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     }
-    if (pread(fd, wanted, sizeof(wanted), (off_t)size) != sizeof(wanted)) {
+    if (pread(fd, expected, sizeof(expected), (off_t)size) != sizeof(expected)) {
         return sr_err_errno(err, SR_IO, errno, "read the file");
     }
-    return memcmp(wanted, found, sizeof(wanted)) == 0
+    return memcmp(expected, found, sizeof(expected)) == 0
                ? SR_OK
                : sr_err_set(err, SR_CORRUPT, "its SHA-256 is not the one at its end");
 }
 
-static int open_file(struct importing *importing, struct sr_err *err)
+static int open_file(struct importer *importer, struct sr_err *err)
 {
-    const struct sr_import *import = importing->import;
+    const struct sr_import *import = importer->import;
     struct stat stat;
     if (fstat(import->fd, &stat) != 0) {
         return sr_err_errno(err, SR_IO, errno, "look at the file");
@@ -99,12 +99,12 @@ static int open_file(struct importing *importing, struct sr_err *err)
                           "it has no SHA-256 at its end, so damage could go "
                           "unnoticed");
     }
-    return sr_bolt_reader_open(import->fd, size, &importing->reader, err);
+    return sr_bolt_reader_open(import->fd, size, &importer->reader, err);
 }
 
 /* ---- What is in it ---- */
 
-static int take_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *ret_sub_revision,
+static int parse_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *ret_sub_revision,
                          bool *ret_tombstone, struct sr_err *err)
 {
     *ret_tombstone =
@@ -123,20 +123,20 @@ static int take_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *r
 }
 
 /* Keys ascend, so the last one stays. */
-static int note_last(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+static int scan_revision(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct importing *importing = arg;
+    struct importer *importer = arg;
     uint32_t sub_revision = 0;
     bool tombstone = false;
     (void)value;
-    return take_revision(key, &importing->revision, &sub_revision, &tombstone, err);
+    return parse_revision(key, &importer->revision, &sub_revision, &tombstone, err);
 }
 
 /* A compaction that has begun has removed some versions, if it has not finished. */
-static int note_compaction(void *arg, struct sr_bytes key, struct sr_bytes value,
+static int scan_compaction(void *arg, struct sr_bytes key, struct sr_bytes value,
                            struct sr_err *err)
 {
-    struct importing *importing = arg;
+    struct importer *importer = arg;
     int64_t revision = 0;
     uint32_t sub_revision = 0;
     bool tombstone = false;
@@ -144,94 +144,94 @@ static int note_compaction(void *arg, struct sr_bytes key, struct sr_bytes value
         !sr_bytes_equal(key, sr_bytes_of("finishedCompactRev"))) {
         return SR_OK;
     }
-    int status = take_revision(value, &revision, &sub_revision, &tombstone, err);
-    if (status == SR_OK && revision > importing->compact_revision) {
-        importing->compact_revision = revision;
+    int status = parse_revision(value, &revision, &sub_revision, &tombstone, err);
+    if (status == SR_OK && revision > importer->compact_revision) {
+        importer->compact_revision = revision;
     }
     return status;
 }
 
-static int note_lease(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+static int scan_lease(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct importing *importing = arg;
+    struct importer *importer = arg;
     (void)key;
-    sr_arena_reset(&importing->arena);
+    sr_arena_reset(&importer->arena);
     const Leasepb__Lease *lease = (const Leasepb__Lease *)sr_message_unpack(
-        &leasepb__lease__descriptor, &importing->arena, value.data, value.size, err);
+        &leasepb__lease__descriptor, &importer->arena, value.data, value.size, err);
     if (lease == NULL) {
         return sr_err_prefix(err, "a lease");
     }
-    struct sr_lease ours = {.id = lease->id,
+    struct sr_lease imported = {.id = lease->id,
                             .ttl = lease->ttl,
-                            .number = importing->leases.size / sizeof(ours) + 1,
-                            .revision = importing->revision};
-    sr_buf_append(&importing->leases, &ours, sizeof(ours));
+                            .number = importer->leases.size / sizeof(imported) + 1,
+                            .revision = importer->revision};
+    sr_buf_append(&importer->leases, &imported, sizeof(imported));
     return SR_OK;
 }
 
-static int survey(struct importing *importing, struct sr_err *err)
+static int scan_metadata(struct importer *importer, struct sr_err *err)
 {
-    importing->revision = 1; /* of an etcd without keys */
-    importing->compact_revision = -1;
-    int status = sr_bolt_reader_each(importing->reader, "key", note_last, importing, err);
+    importer->revision = 1; /* of an etcd without keys */
+    importer->compact_revision = -1;
+    int status = sr_bolt_reader_each(importer->reader, "key", scan_revision, importer, err);
     if (status == SR_OK) {
-        status = sr_bolt_reader_each(importing->reader, "meta", note_compaction, importing, err);
+        status = sr_bolt_reader_each(importer->reader, "meta", scan_compaction, importer, err);
     }
     /* All that was written last may have been deleted and compacted. */
-    if (status == SR_OK && importing->compact_revision > importing->revision) {
-        importing->revision = importing->compact_revision;
+    if (status == SR_OK && importer->compact_revision > importer->revision) {
+        importer->revision = importer->compact_revision;
     }
     if (status == SR_OK) {
-        status = sr_bolt_reader_each(importing->reader, "lease", note_lease, importing, err);
+        status = sr_bolt_reader_each(importer->reader, "lease", scan_lease, importer, err);
     }
-    return status == SR_OK ? etcd_users_read(importing->reader, &importing->users, err) : status;
+    return status == SR_OK ? etcd_users_read(importer->reader, &importer->users, err) : status;
 }
 
 /* ---- Chunks ---- */
 
-static int stage_chunk(struct importing *importing, struct sr_err *err)
+static int stage_chunk(struct importer *importer, struct sr_err *err)
 {
-    struct sr_snapshot_position *position = &importing->position;
+    struct sr_snapshot_position *position = &importer->position;
     struct sr_snapshot_chunk chunk = {.number = position->chunk,
-                                      .data = {importing->chunk.data, importing->chunk.size},
-                                      .last = importing->chunk.data[0] == SR_SNAPSHOT_TRAILER};
+                                      .data = {importer->chunk.data, importer->chunk.size},
+                                      .last = importer->chunk.data[0] == SR_SNAPSHOT_TRAILER};
     int status = sr_snapshot_content_add(position->content, chunk.number, chunk.data, err);
     if (status == SR_OK) {
         memcpy(chunk.content, position->content, sizeof(chunk.content));
-        status = sr_staged_put(importing->staged, &chunk, err);
+        status = sr_staged_put(importer->staged, &chunk, err);
     }
     position->chunk++;
     position->bytes += chunk.data.size;
-    sr_buf_clear(&importing->chunk);
+    sr_buf_clear(&importer->chunk);
     return status;
 }
 
-static int stage_leases(struct importing *importing, struct sr_err *err)
+static int stage_leases(struct importer *importer, struct sr_err *err)
 {
-    size_t count = importing->leases.size / sizeof(struct sr_lease);
+    size_t count = importer->leases.size / sizeof(struct sr_lease);
     int status = SR_OK;
     for (size_t i = 0; status == SR_OK && i < count; i += SR_SNAPSHOT_LEASES_PER_CHUNK) {
-        sr_buf_append_u8(&importing->chunk, SR_SNAPSHOT_LEASES);
-        sr_snapshot_leases_pack(&importing->leases, i, &importing->chunk);
-        status = stage_chunk(importing, err);
+        sr_buf_append_u8(&importer->chunk, SR_SNAPSHOT_LEASES);
+        sr_snapshot_leases_pack(&importer->leases, i, &importer->chunk);
+        status = stage_chunk(importer, err);
     }
     return status;
 }
 
-static int stage_header(struct importing *importing, struct sr_err *err)
+static int stage_header(struct importer *importer, struct sr_err *err)
 {
-    uint64_t leases = importing->leases.size / sizeof(struct sr_lease);
+    uint64_t leases = importer->leases.size / sizeof(struct sr_lease);
     struct sr_snapshot_header header = {.cluster_id = CLUSTER_ID,
                                         .lease_count = leases,
                                         .state = {.applied_index = INDEX,
                                                   .term = TERM,
-                                                  .revision = importing->revision,
+                                                  .revision = importer->revision,
                                                   .compact_revision = -1,
                                                   .leases_granted = leases}};
     header.system_records[SR_SYSTEM_USERS].packed =
-        (struct sr_bytes){importing->users.data, importing->users.size};
-    sr_snapshot_header_pack(&header, &importing->chunk);
-    return stage_chunk(importing, err);
+        (struct sr_bytes){importer->users.data, importer->users.size};
+    sr_snapshot_header_pack(&header, &importer->chunk);
+    return stage_chunk(importer, err);
 }
 
 static int check_pair(const Mvccpb__KeyValue *pair, int64_t revision, struct sr_err *err)
@@ -249,35 +249,35 @@ static int check_pair(const Mvccpb__KeyValue *pair, int64_t revision, struct sr_
     return SR_OK;
 }
 
-static int add_version(struct importing *importing, const struct sr_snapshot_version *version,
+static int add_version(struct importer *importer, const struct sr_snapshot_version *version,
                        struct sr_err *err)
 {
-    struct sr_buf *chunk = &importing->chunk;
+    struct sr_buf *chunk = &importer->chunk;
     int status = SR_OK;
     if (chunk->size > 1 &&
         chunk->size + sr_snapshot_version_bytes(version) > SR_SNAPSHOT_CHUNK_FILL) {
-        status = stage_chunk(importing, err);
+        status = stage_chunk(importer, err);
     }
     if (chunk->size == 0) {
         sr_buf_append_u8(chunk, SR_SNAPSHOT_VERSIONS);
     }
     sr_snapshot_version_pack(version, chunk);
-    importing->position.versions++;
+    importer->position.versions++;
     return status;
 }
 
 static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct importing *importing = arg;
+    struct importer *importer = arg;
     struct sr_snapshot_version version = {0};
     struct sr_version *meta = &version.version;
-    sr_arena_reset(&importing->arena);
-    int status = take_revision(key, &meta->mod_revision, &meta->sub, &meta->tombstone, err);
+    sr_arena_reset(&importer->arena);
+    int status = parse_revision(key, &meta->mod_revision, &meta->sub, &meta->tombstone, err);
     if (status != SR_OK) {
         return status;
     }
     const Mvccpb__KeyValue *pair = (const Mvccpb__KeyValue *)sr_message_unpack(
-        &mvccpb__key_value__descriptor, &importing->arena, value.data, value.size, err);
+        &mvccpb__key_value__descriptor, &importer->arena, value.data, value.size, err);
     if (pair == NULL) {
         return sr_err_prefix(err, "revision %" PRId64, meta->mod_revision);
     }
@@ -295,77 +295,77 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
         meta->version = pair->version;
         meta->lease = pair->lease;
         meta->value_size = (uint32_t)pair->value.len;
-        etcd_subjects_encrypt(&importing->subjects, &version);
+        etcd_subjects_encrypt(&importer->subjects, &version);
     }
-    return add_version(importing, &version, err);
+    return add_version(importer, &version, err);
 }
 
-static int stage_trailer(struct importing *importing, struct sr_err *err)
+static int stage_trailer(struct importer *importer, struct sr_err *err)
 {
-    int status = importing->chunk.size > 0 ? stage_chunk(importing, err) : SR_OK;
-    sr_snapshot_trailer_pack(&importing->position, &importing->chunk);
-    return status == SR_OK ? stage_chunk(importing, err) : status;
+    int status = importer->chunk.size > 0 ? stage_chunk(importer, err) : SR_OK;
+    sr_snapshot_trailer_pack(&importer->position, &importer->chunk);
+    return status == SR_OK ? stage_chunk(importer, err) : status;
 }
 
-static int stage_all(struct importing *importing, struct sr_err *err)
+static int stage_all(struct importer *importer, struct sr_err *err)
 {
     struct sr_archive_header header = {.kind = SR_ARCHIVE_FULL,
                                        .cluster_id = CLUSTER_ID,
-                                       .revision = importing->revision,
+                                       .revision = importer->revision,
                                        .index = INDEX,
                                        .term = TERM};
-    int status = sr_staged_begin(importing->staged, &header, err);
+    int status = sr_staged_begin(importer->staged, &header, err);
     if (status == SR_OK) {
-        status = stage_header(importing, err);
+        status = stage_header(importer, err);
     }
     if (status == SR_OK) {
-        status = stage_leases(importing, err);
+        status = stage_leases(importer, err);
     }
     if (status == SR_OK) {
-        status = sr_bolt_reader_each(importing->reader, "key", stage_pair, importing, err);
+        status = sr_bolt_reader_each(importer->reader, "key", stage_pair, importer, err);
     }
     if (status == SR_OK) {
-        status = stage_trailer(importing, err);
+        status = stage_trailer(importer, err);
     }
-    return status == SR_OK ? sr_staged_end(importing->staged, err) : status;
+    return status == SR_OK ? sr_staged_end(importer->staged, err) : status;
 }
 
-static int import_file(struct importing *importing, struct sr_staged_result *ret,
+static int import_file(struct importer *importer, struct sr_staged_result *ret,
                        struct sr_err *err)
 {
-    struct sr_staged_options *options = &importing->import->staged;
-    int status = open_file(importing, err);
+    struct sr_staged_options *options = &importer->import->staged;
+    int status = open_file(importer, err);
     if (status == SR_OK) {
-        status = survey(importing, err);
+        status = scan_metadata(importer, err);
     }
     if (status == SR_OK) {
-        status = etcd_subjects_open(&importing->subjects, importing->import, err);
+        status = etcd_subjects_open(&importer->subjects, importer->import, err);
     }
     if (status != SR_OK) {
         return status;
     }
     options->subject_keys =
-        (struct sr_bytes){importing->subjects.keys.data, importing->subjects.keys.size};
+        (struct sr_bytes){importer->subjects.keys.data, importer->subjects.keys.size};
     options->from_cluster_id = CLUSTER_ID;
-    options->compact_revision = importing->compact_revision;
-    status = sr_staged_open(options, &importing->staged, err);
+    options->compact_revision = importer->compact_revision;
+    status = sr_staged_open(options, &importer->staged, err);
     if (status == SR_OK) {
-        status = stage_all(importing, err);
+        status = stage_all(importer, err);
     }
-    return status == SR_OK ? sr_staged_finish(importing->staged, ret, err) : status;
+    return status == SR_OK ? sr_staged_finish(importer->staged, ret, err) : status;
 }
 
 int sr_import_run(struct sr_import *import, struct sr_staged_result *ret, struct sr_err *err)
 {
-    struct importing importing = {.import = import};
-    sr_arena_init(&importing.arena, SR_UNPACK_BYTES_MAX);
-    int status = import_file(&importing, ret, err);
-    sr_staged_close(importing.staged);
-    etcd_subjects_close(&importing.subjects);
-    sr_bolt_reader_close(importing.reader);
-    sr_arena_close(&importing.arena);
-    sr_buf_wipe(&importing.chunk);
-    sr_buf_close(&importing.leases);
-    sr_buf_wipe(&importing.users);
+    struct importer importer = {.import = import};
+    sr_arena_init(&importer.arena, SR_UNPACK_BYTES_MAX);
+    int status = import_file(&importer, ret, err);
+    sr_staged_close(importer.staged);
+    etcd_subjects_close(&importer.subjects);
+    sr_bolt_reader_close(importer.reader);
+    sr_arena_close(&importer.arena);
+    sr_buf_wipe(&importer.chunk);
+    sr_buf_close(&importer.leases);
+    sr_buf_wipe(&importer.users);
     return status;
 }

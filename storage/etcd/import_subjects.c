@@ -12,27 +12,27 @@
 #include "proto/subjects.pb-c.h"
 #include "storage/keys/seal.h"
 
-static void pack_record(const struct sr_import *import, struct sr_buf *out)
+static void pack_erasure_state(const struct sr_import *import, struct sr_buf *out)
 {
-    Strongroom__ErasureState record = STRONGROOM__ERASURE_STATE__INIT;
+    Strongroom__ErasureState state = STRONGROOM__ERASURE_STATE__INIT;
     Strongroom__SubjectPattern patterns[SR_SUBJECT_PATTERNS_MAX];
     Strongroom__SubjectPattern *list[SR_SUBJECT_PATTERNS_MAX];
     sr_check(import->pattern_count <= SR_SUBJECT_PATTERNS_MAX);
-    record.epoch = 1;
-    record.key_epoch = 1;
-    record.cluster_id = import->staged.writer.cluster_id;
-    sr_random_bytes(&record.lineage, sizeof(record.lineage));
+    state.epoch = 1;
+    state.key_epoch = 1;
+    state.cluster_id = import->staged.writer.cluster_id;
+    sr_random_bytes(&state.lineage, sizeof(state.lineage));
     for (size_t i = 0; i < import->pattern_count; i++) {
         strongroom__subject_pattern__init(&patterns[i]);
         patterns[i].text = import->patterns[i];
-        patterns[i].key_epoch = record.key_epoch;
+        patterns[i].key_epoch = state.key_epoch;
         list[i] = &patterns[i];
     }
-    record.patterns = list;
-    record.n_patterns = import->pattern_count;
-    size_t size = strongroom__erasure_state__get_packed_size(&record);
+    state.patterns = list;
+    state.n_patterns = import->pattern_count;
+    size_t size = strongroom__erasure_state__get_packed_size(&state);
     sr_buf_append_u32(out, (uint32_t)size);
-    strongroom__erasure_state__pack(&record, sr_buf_extend(out, size));
+    strongroom__erasure_state__pack(&state, sr_buf_extend(out, size));
 }
 
 int etcd_subjects_open(struct etcd_subjects *subjects, const struct sr_import *import,
@@ -48,7 +48,7 @@ int etcd_subjects_open(struct etcd_subjects *subjects, const struct sr_import *i
     sr_subjects_advance(subjects->table, random);
     sr_secret_wipe(random, sizeof(random));
     subjects->cipher = sr_subject_cipher_new(subjects->table);
-    pack_record(import, &subjects->keys);
+    pack_erasure_state(import, &subjects->keys);
     return sr_subjects_pack(subjects->table, sr_subjects_point(subjects->table), 0, &subjects->keys,
                             err);
 }

@@ -43,17 +43,17 @@ static bool is_bcrypt(const char *hash)
     return strncmp(hash, "$2", 2) == 0;
 }
 
-static int write_switch(struct sr_bolt_writer *writer, const Strongroom__AuthState *record,
+static int write_auth_bucket(struct sr_bolt_writer *writer, const Strongroom__AuthState *state,
                         struct sr_err *err)
 {
     bool root_can_log_in = false;
-    for (size_t i = 0; i < record->n_users; i++) {
-        const Strongroom__User *user = record->users[i];
+    for (size_t i = 0; i < state->n_users; i++) {
+        const Strongroom__User *user = state->users[i];
         root_can_log_in |= strcmp(user->name, "root") == 0 && is_bcrypt(user->hash);
     }
-    uint8_t enabled = record->enabled && root_can_log_in;
+    uint8_t enabled = state->enabled && root_can_log_in;
     uint8_t revision[8];
-    sr_put_u64(revision, record->revision);
+    sr_put_u64(revision, state->revision);
     int status =
         sr_bolt_writer_add(writer, sr_bytes_of(ENABLED), (struct sr_bytes){&enabled, 1}, err);
     return status == SR_OK ? sr_bolt_writer_add(writer, sr_bytes_of(REVISION),
@@ -64,84 +64,84 @@ static int write_switch(struct sr_bolt_writer *writer, const Strongroom__AuthSta
 static int write_role(struct sr_bolt_writer *writer, const Strongroom__Role *role,
                       struct sr_err *err)
 {
-    Authpb__Role theirs = AUTHPB__ROLE__INIT;
-    theirs.name = data_of(role->name);
-    theirs.n_keypermission = role->n_permissions;
-    theirs.keypermission = role->permissions;
-    return add_message(writer, role->name, &theirs.base, err);
+    Authpb__Role etcd = AUTHPB__ROLE__INIT;
+    etcd.name = data_of(role->name);
+    etcd.n_keypermission = role->n_permissions;
+    etcd.keypermission = role->permissions;
+    return add_message(writer, role->name, &etcd.base, err);
 }
 
 static int write_user(struct sr_bolt_writer *writer, const Strongroom__User *user,
                       struct sr_err *err)
 {
-    Authpb__User theirs = AUTHPB__USER__INIT;
+    Authpb__User etcd = AUTHPB__USER__INIT;
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     options.no_password = user->no_password;
-    theirs.name = data_of(user->name);
-    theirs.n_roles = user->n_roles;
-    theirs.roles = user->roles;
-    theirs.options = &options;
+    etcd.name = data_of(user->name);
+    etcd.n_roles = user->n_roles;
+    etcd.roles = user->roles;
+    etcd.options = &options;
     if (is_bcrypt(user->hash)) {
-        theirs.password = data_of(user->hash);
+        etcd.password = data_of(user->hash);
     }
-    return add_message(writer, user->name, &theirs.base, err);
+    return add_message(writer, user->name, &etcd.base, err);
 }
 
-static int write_record(struct sr_bolt_writer *writer, const Strongroom__AuthState *record,
+static int write_auth_state(struct sr_bolt_writer *writer, const Strongroom__AuthState *state,
                         struct sr_err *err)
 {
-    int status = record->epoch > 0 ? write_switch(writer, record, err) : SR_OK;
+    int status = state->epoch > 0 ? write_auth_bucket(writer, state, err) : SR_OK;
     if (status == SR_OK) {
         status = sr_bolt_writer_end_bucket(writer, "auth", err);
     }
-    for (size_t i = 0; status == SR_OK && i < record->n_roles; i++) {
-        status = write_role(writer, record->roles[i], err);
+    for (size_t i = 0; status == SR_OK && i < state->n_roles; i++) {
+        status = write_role(writer, state->roles[i], err);
     }
     if (status == SR_OK) {
         status = sr_bolt_writer_end_bucket(writer, "authRoles", err);
     }
-    for (size_t i = 0; status == SR_OK && i < record->n_users; i++) {
-        status = write_user(writer, record->users[i], err);
+    for (size_t i = 0; status == SR_OK && i < state->n_users; i++) {
+        status = write_user(writer, state->users[i], err);
     }
     return status == SR_OK ? sr_bolt_writer_end_bucket(writer, "authUsers", err) : status;
 }
 
-int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes record, struct sr_err *err)
+int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes state, struct sr_err *err)
 {
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
-    const Strongroom__AuthState *ours = (const Strongroom__AuthState *)sr_message_unpack_known(
-        &strongroom__auth_state__descriptor, &arena, record.data, record.size, err);
-    int status = ours == NULL ? sr_err_prefix(err, "users") : write_record(writer, ours, err);
+    const Strongroom__AuthState *unpacked = (const Strongroom__AuthState *)sr_message_unpack_known(
+        &strongroom__auth_state__descriptor, &arena, state.data, state.size, err);
+    int status = unpacked == NULL ? sr_err_prefix(err, "users") : write_auth_state(writer, unpacked, err);
     sr_arena_close(&arena);
     return status;
 }
 
 /* ---- Reading ---- */
 
-struct reading {
+struct parser {
     struct sr_arena arena;
-    Strongroom__AuthState record;
+    Strongroom__AuthState state;
     struct sr_buf users; /* pointers, in the order of names */
     struct sr_buf roles;
 };
 
-static int read_switch(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+static int read_auth_bucket(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    Strongroom__AuthState *record = &((struct reading *)arg)->record;
+    Strongroom__AuthState *state = &((struct parser *)arg)->state;
     if (sr_bytes_equal(key, sr_bytes_of(ENABLED)) && value.size == 1) {
-        record->enabled = value.data[0] == 1;
+        state->enabled = value.data[0] == 1;
     } else if (sr_bytes_equal(key, sr_bytes_of(REVISION)) && value.size == 8) {
-        record->revision = sr_get_u64(value.data);
+        state->revision = sr_get_u64(value.data);
     } else {
         return sr_err_set(err, SR_CORRUPT, "an unknown value in the bucket auth");
     }
     return SR_OK;
 }
 
-static void *allocate(struct reading *reading, size_t size)
+static void *allocate(struct parser *parser, size_t size)
 {
-    void *memory = sr_arena_alloc(&reading->arena, size);
+    void *memory = sr_arena_alloc(&parser->arena, size);
     if (memory != NULL) {
         memset(memory, 0, size);
     }
@@ -149,9 +149,9 @@ static void *allocate(struct reading *reading, size_t size)
 }
 
 /* The bytes as a text, which has no zero in it. NULL: they are none. */
-static char *text_of(struct reading *reading, struct sr_bytes bytes)
+static char *text_of(struct parser *parser, struct sr_bytes bytes)
 {
-    char *text = allocate(reading, bytes.size + 1);
+    char *text = allocate(parser, bytes.size + 1);
     if (text == NULL || bytes.size == 0) {
         return text;
     }
@@ -183,84 +183,84 @@ static int compare_permissions(const void *one, const void *other)
 
 static int read_role(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct reading *reading = arg;
-    Authpb__Role *theirs = (Authpb__Role *)sr_message_unpack(
-        &authpb__role__descriptor, &reading->arena, value.data, value.size, err);
-    Strongroom__Role *role = allocate(reading, sizeof(*role));
-    char *name = text_of(reading, key);
-    if (theirs == NULL || role == NULL || name == NULL) {
+    struct parser *parser = arg;
+    Authpb__Role *etcd = (Authpb__Role *)sr_message_unpack(
+        &authpb__role__descriptor, &parser->arena, value.data, value.size, err);
+    Strongroom__Role *role = allocate(parser, sizeof(*role));
+    char *name = text_of(parser, key);
+    if (etcd == NULL || role == NULL || name == NULL) {
         return bad_entry("role", err);
     }
     strongroom__role__init(role);
     role->name = name;
-    role->n_permissions = theirs->n_keypermission;
-    role->permissions = theirs->keypermission;
+    role->n_permissions = etcd->n_keypermission;
+    role->permissions = etcd->keypermission;
     if (role->n_permissions > 0) {
         qsort(role->permissions, role->n_permissions, sizeof(*role->permissions),
               compare_permissions);
     }
-    sr_buf_append(&reading->roles, &role, sizeof(role));
+    sr_buf_append(&parser->roles, &role, sizeof(role));
     return check_name(key, SR_USER_NAME_BYTES_MAX, "role", err);
 }
 
 static int read_user(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct reading *reading = arg;
-    Authpb__User *theirs = (Authpb__User *)sr_message_unpack(
-        &authpb__user__descriptor, &reading->arena, value.data, value.size, err);
-    Strongroom__User *user = allocate(reading, sizeof(*user));
-    char *name = text_of(reading, key);
-    char *hash = theirs == NULL ? NULL : text_of(reading, sr_bytes_from(theirs->password));
+    struct parser *parser = arg;
+    Authpb__User *etcd = (Authpb__User *)sr_message_unpack(
+        &authpb__user__descriptor, &parser->arena, value.data, value.size, err);
+    Strongroom__User *user = allocate(parser, sizeof(*user));
+    char *name = text_of(parser, key);
+    char *hash = etcd == NULL ? NULL : text_of(parser, sr_bytes_from(etcd->password));
     if (user == NULL || name == NULL || hash == NULL) {
         return bad_entry("user", err);
     }
     strongroom__user__init(user);
     user->name = name;
     user->hash = hash;
-    user->n_roles = theirs->n_roles;
-    user->roles = theirs->roles;
-    user->password_revision = reading->record.revision;
-    user->no_password = theirs->options != NULL && theirs->options->no_password;
-    sr_buf_append(&reading->users, &user, sizeof(user));
+    user->n_roles = etcd->n_roles;
+    user->roles = etcd->roles;
+    user->password_revision = parser->state.revision;
+    user->no_password = etcd->options != NULL && etcd->options->no_password;
+    sr_buf_append(&parser->users, &user, sizeof(user));
     return check_name(key, sr_user_name_bytes_max(name, user->no_password), "user", err);
 }
 
-static int pack_record(struct reading *reading, struct sr_buf *out, struct sr_err *err)
+static int pack_auth_state(struct parser *parser, struct sr_buf *out, struct sr_err *err)
 {
-    Strongroom__AuthState *record = &reading->record;
-    record->epoch = 1;
-    record->n_users = reading->users.size / sizeof(*record->users);
-    record->users = (Strongroom__User **)(void *)reading->users.data;
-    record->n_roles = reading->roles.size / sizeof(*record->roles);
-    record->roles = (Strongroom__Role **)(void *)reading->roles.data;
-    if (record->revision == 0) {
+    Strongroom__AuthState *state = &parser->state;
+    state->epoch = 1;
+    state->n_users = parser->users.size / sizeof(*state->users);
+    state->users = (Strongroom__User **)(void *)parser->users.data;
+    state->n_roles = parser->roles.size / sizeof(*state->roles);
+    state->roles = (Strongroom__Role **)(void *)parser->roles.data;
+    if (state->revision == 0) {
         return SR_OK;
     }
-    size_t size = strongroom__auth_state__get_packed_size(record);
+    size_t size = strongroom__auth_state__get_packed_size(state);
     if (size > SR_USERS_BYTES_MAX) {
         return sr_err_set(err, SR_LIMIT, "users and roles take %zu bytes; the most here is %zu",
                           size, (size_t)SR_USERS_BYTES_MAX);
     }
-    (void)strongroom__auth_state__pack(record, sr_buf_extend(out, size));
+    (void)strongroom__auth_state__pack(state, sr_buf_extend(out, size));
     return SR_OK;
 }
 
 int etcd_users_read(struct sr_bolt_reader *reader, struct sr_buf *out, struct sr_err *err)
 {
-    struct reading reading = {.record = STRONGROOM__AUTH_STATE__INIT};
-    sr_arena_init(&reading.arena, SR_APPLY_UNPACK_BYTES_MAX);
-    int status = sr_bolt_reader_each(reader, "auth", read_switch, &reading, err);
+    struct parser parser = {.state = STRONGROOM__AUTH_STATE__INIT};
+    sr_arena_init(&parser.arena, SR_APPLY_UNPACK_BYTES_MAX);
+    int status = sr_bolt_reader_each(reader, "auth", read_auth_bucket, &parser, err);
     if (status == SR_OK) {
-        status = sr_bolt_reader_each(reader, "authRoles", read_role, &reading, err);
+        status = sr_bolt_reader_each(reader, "authRoles", read_role, &parser, err);
     }
     if (status == SR_OK) {
-        status = sr_bolt_reader_each(reader, "authUsers", read_user, &reading, err);
+        status = sr_bolt_reader_each(reader, "authUsers", read_user, &parser, err);
     }
     if (status == SR_OK) {
-        status = pack_record(&reading, out, err);
+        status = pack_auth_state(&parser, out, err);
     }
-    sr_arena_close(&reading.arena);
-    sr_buf_close(&reading.users);
-    sr_buf_close(&reading.roles);
+    sr_arena_close(&parser.arena);
+    sr_buf_close(&parser.users);
+    sr_buf_close(&parser.roles);
     return status;
 }

@@ -14,9 +14,9 @@
 #include "storage/etcd/bolt_reader.h"
 #include "storage/etcd/bolt_writer.h"
 
-/* Write the three buckets from @record, a packed AuthState; empty: there are no users. If root
+/* Write the three buckets from @state, a packed AuthState; empty: there are no users. If root
  * has no password that etcd knows, authentication is off there, or nobody could turn it off. */
-int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes record, struct sr_err *err);
+int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes state, struct sr_err *err);
 
 /* Append a packed AuthState with what the three buckets have. Nothing: etcd never had any.
  * SR_CORRUPT; SR_LIMIT when they are too many, or have names that are too long. */

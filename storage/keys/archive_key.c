@@ -189,18 +189,18 @@ static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_
 static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
                 struct sr_buf *wrapped, struct sr_err *err)
 {
-    const struct sr_archive_keyring *ring = arg;
+    const struct sr_archive_keyring *keyring = arg;
     size_t before = wrapped->size;
     int status = SR_OK;
-    if (ring->secret == NULL && ring->recovery_count == 0) {
+    if (keyring->secret == NULL && keyring->recovery_count == 0) {
         return sr_err_set(err, SR_INVALID, "there is no key to seal an archive for");
     }
-    sr_check(ring->recovery_count <= SR_RECOVERY_KEYS_MAX);
-    if (ring->secret != NULL) {
-        status = wrap_cluster(ring->secret, archive_key, context, sr_buf_extend(wrapped, ENTRY_BYTES), err);
+    sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
+    if (keyring->secret != NULL) {
+        status = wrap_cluster(keyring->secret, archive_key, context, sr_buf_extend(wrapped, ENTRY_BYTES), err);
     }
-    for (size_t i = 0; status == SR_OK && i < ring->recovery_count; i++) {
-        status = wrap_recovery(&ring->recovery[i], archive_key, context,
+    for (size_t i = 0; status == SR_OK && i < keyring->recovery_count; i++) {
+        status = wrap_recovery(&keyring->recovery[i], archive_key, context,
                                sr_buf_extend(wrapped, ENTRY_BYTES), err);
     }
     if (status != SR_OK) {
@@ -212,18 +212,18 @@ static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_by
 
 /* ---- Unwrapping ---- */
 
-/* Find the key that opens @entry. *ret_has says whether it is at hand. */
-static int entry_key(const struct sr_archive_keyring *ring, const uint8_t *entry,
-                     struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], bool *ret_has,
+/* Find the key that opens @entry. *ret_found says whether it is at hand. */
+static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *entry,
+                     struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], bool *ret_found,
                      struct sr_err *err)
 {
-    const struct sr_recovery_private *own = ring->recovery_private;
+    const struct sr_recovery_private *own = keyring->recovery_private;
     const uint8_t *id = entry + 1;
     const uint8_t *salt = entry + HEAD_BYTES;
-    *ret_has = true;
-    if (entry[0] == FOR_CLUSTER && ring->secret != NULL &&
-        memcmp(id, ring->secret->wrapping_key_id, SR_KEY_ID_BYTES) == 0) {
-        return cluster_key(ring->secret, salt, context, ret_key, err);
+    *ret_found = true;
+    if (entry[0] == FOR_CLUSTER && keyring->secret != NULL &&
+        memcmp(id, keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES) == 0) {
+        return cluster_key(keyring->secret, salt, context, ret_key, err);
     }
     if (entry[0] == FOR_RECOVERY && own != NULL &&
         memcmp(id, own->public_half.id, SR_KEY_ID_BYTES) == 0) {
@@ -232,7 +232,7 @@ static int entry_key(const struct sr_archive_keyring *ring, const uint8_t *entry
         return status == SR_KEY ? sr_err_set(err, SR_CORRUPT, "an ephemeral key is damaged")
                                 : status;
     }
-    *ret_has = false;
+    *ret_found = false;
     return SR_OK;
 }
 
@@ -262,19 +262,19 @@ static void list_entries(struct sr_bytes wrapped, char *text, size_t size)
     }
 }
 
-static int no_matching_key(const struct sr_archive_keyring *ring, struct sr_bytes wrapped,
+static int no_matching_key(const struct sr_archive_keyring *keyring, struct sr_bytes wrapped,
                      struct sr_err *err)
 {
     char wrapped_for[256];
     list_entries(wrapped, wrapped_for, sizeof(wrapped_for));
-    if (ring->recovery_private != NULL) {
+    if (keyring->recovery_private != NULL) {
         return sr_err_set(err, SR_KEY, "recovery key %016llx does not open it: it is sealed for %s",
-                          (unsigned long long)sr_get_u64(ring->recovery_private->public_half.id),
+                          (unsigned long long)sr_get_u64(keyring->recovery_private->public_half.id),
                           wrapped_for);
     }
-    if (ring->secret != NULL) {
+    if (keyring->secret != NULL) {
         return sr_err_set(err, SR_KEY, "archive key %016llx does not open it: it is sealed for %s",
-                          (unsigned long long)sr_get_u64(ring->secret->wrapping_key_id), wrapped_for);
+                          (unsigned long long)sr_get_u64(keyring->secret->wrapping_key_id), wrapped_for);
     }
     return sr_err_set(err, SR_KEY, "no key is at hand: it is sealed for %s", wrapped_for);
 }
@@ -296,28 +296,28 @@ static int check_entries(struct sr_bytes wrapped, struct sr_err *err)
 static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
                   uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
 {
-    const struct sr_archive_keyring *ring = arg;
+    const struct sr_archive_keyring *keyring = arg;
     int status = check_entries(wrapped, err);
     for (size_t at = 0; status == SR_OK && at < wrapped.size; at += ENTRY_BYTES) {
         uint8_t key[SR_KEY_BYTES];
-        bool has = false;
-        status = entry_key(ring, wrapped.data + at, context, key, &has, err);
-        if (status == SR_OK && has) {
+        bool found = false;
+        status = entry_key(keyring, wrapped.data + at, context, key, &found, err);
+        if (status == SR_OK && found) {
             status = decrypt_entry(wrapped.data + at, key, ret_archive_key, err);
             sr_secret_wipe(key, sizeof(key));
             return status;
         }
     }
-    return status == SR_OK ? no_matching_key(ring, wrapped, err) : status;
+    return status == SR_OK ? no_matching_key(keyring, wrapped, err) : status;
 }
 
 /* The table of functions has one argument for reading and writing, and it is not const. */
-struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *ring)
+struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *keyring)
 {
     union {
         const struct sr_archive_keyring *in;
         void *out;
-    } arg = {.in = ring};
+    } arg = {.in = keyring};
     return (struct sr_archive_keys){.wrap = wrap, .unwrap = unwrap, .arg = arg.out};
 }
 

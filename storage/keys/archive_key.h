@@ -81,7 +81,7 @@ struct sr_recovery_private {
 };
 
 /* Release them with sr_recovery_private_free. SR_CRYPTO. */
-int sr_recovery_draw(struct sr_recovery_private **ret, struct sr_err *err);
+int sr_recovery_generate(struct sr_recovery_private **ret, struct sr_err *err);
 void sr_recovery_private_free(struct sr_recovery_private *key); /* wipes; NULL is fine */
 
 /* One id for the whole set @keys. The order of the keys does not matter. SR_CRYPTO. */
@@ -148,10 +148,10 @@ struct sr_archive_keyring {
 #define SR_ARCHIVE_HEAD_BYTES (SR_ARCHIVE_HEADER_BYTES + 1 + SR_KEY_ID_BYTES)
 bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t wrapping_key_id[SR_KEY_ID_BYTES]);
 
-/* The functions that sr_archive_write_* and sr_archive_reader_open take. @ring must outlive them.
+/* The functions that sr_archive_write_* and sr_archive_reader_open take. @keyring must outlive them.
  * wrap returns SR_INVALID when the ring has no key to wrap for. unwrap returns SR_KEY when no key
  * fits; the text names the keys that the archive is sealed for and those at hand. It returns
  * SR_CORRUPT when the wrapped key is damaged or belongs to another archive. */
-struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *ring);
+struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *keyring);
 
 #endif

@@ -76,14 +76,14 @@ int sr_ed25519_verify(const uint8_t public_key[SR_CURVE_KEY_BYTES], struct sr_by
         key != NULL && context != NULL && EVP_DigestVerifyInit(context, NULL, NULL, NULL, key) == 1;
     /* Only 1 means that the signature is right. A key that is no point of the curve fails here
      * too. */
-    bool fits = ready && EVP_DigestVerify(context, signature, SR_SIGNATURE_BYTES, message.data,
+    bool valid = ready && EVP_DigestVerify(context, signature, SR_SIGNATURE_BYTES, message.data,
                                           message.size) == 1;
     EVP_MD_CTX_free(context);
     EVP_PKEY_free(key);
     if (!ready) {
         return crypto_failed(err, "checking a signature");
     }
-    return fits ? SR_OK : sr_err_set(err, SR_CORRUPT, "the signature does not fit");
+    return valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "the signature does not fit");
 }
 
 /* ---- X25519 ---- */

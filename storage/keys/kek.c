@@ -79,7 +79,7 @@ static int check_file(const char *path, int fd, struct sr_err *err)
     if (!S_ISREG(stat.st_mode)) {
         return sr_err_set(err, SR_KEY, "key file %s: not a regular file", path);
     }
-    if (sr_secret_file_is_open(&stat)) {
+    if (sr_secret_file_is_exposed(&stat)) {
         return sr_err_set(err, SR_KEY,
                           "key file %s: mode %03o lets others in; only its owner may read it", path,
                           (unsigned)(stat.st_mode & 0777));

@@ -165,7 +165,7 @@ int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], 
     struct sr_keyring *keyring = sr_secret_alloc(sizeof(*keyring));
     keyring->cluster_id = cluster_id;
     keyring->member_id = member_id;
-    sr_keyring_draw(keyring);
+    sr_keyring_generate_key(keyring);
     int status = sr_keyring_write(keyring, path, master_key, err);
     sr_keyring_close(keyring);
     return status;
@@ -279,7 +279,7 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
     keyring->file_crc = sr_crc32(file, size);
     uint64_t since_s = sr_get_u32(file + SINCE_AT);
     keyring->master_key =
-        sr_key_facts_of(master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
+        sr_key_metadata_of(master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
     *ret = keyring;
     keyring = NULL;
 out:

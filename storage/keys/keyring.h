@@ -55,18 +55,18 @@ int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t data_key_id, co
                       struct sr_err *err);
 
 /* What may be told of a key. */
-struct sr_key_facts {
+struct sr_key_metadata {
     uint32_t id;                        /* of a DEK */
     uint64_t since_ms;                  /* since 1970 */
     char check[SR_KEY_CHECK_CHARS + 1]; /* a key check value: it tells keys apart */
 };
-struct sr_keyring_facts {
-    struct sr_key_facts master_key;
-    struct sr_key_facts data_keys[SR_DATA_KEYS_MAX]; /* oldest first: the last is the active one */
+struct sr_keyring_metadata {
+    struct sr_key_metadata master_key;
+    struct sr_key_metadata data_keys[SR_DATA_KEYS_MAX]; /* oldest first: the last is the active one */
     size_t count;
 };
 /* Any thread. */
-void sr_keyring_facts(const struct sr_keyring *keyring, struct sr_keyring_facts *ret);
+void sr_keyring_metadata(const struct sr_keyring *keyring, struct sr_keyring_metadata *ret);
 /* Which of @master_keys wraps @keyring. SR_KEY: none. For the thread that changes it. */
 int sr_keyring_find_master_key(const struct sr_keyring *keyring, const struct sr_master_keys *master_keys,
                         size_t *ret_position, struct sr_err *err);

@@ -23,20 +23,20 @@ struct sr_keyring {
     _Atomic uint32_t active_id;
     _Atomic uint32_t file_crc; /* CRC-32 of the file, as it was read or written last; 0: unknown */
     _Atomic uint32_t changes;  /* odd while the file is being replaced */
-    struct sr_key_facts master_key;
+    struct sr_key_metadata master_key;
     uint32_t count;
     struct data_key data_keys[SR_DATA_KEYS_MAX];
 };
 
 /* Add a new DEK and make it the active one. There is room, and nobody else uses @keyring. */
-void sr_keyring_draw(struct sr_keyring *keyring);
+void sr_keyring_generate_key(struct sr_keyring *keyring);
 /* Replace the file @path, and set file_crc to that of the new content. SR_IO, SR_NO_SPACE. */
 int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *master_key,
                      struct sr_err *err);
 /* Get the CRC-32 of the file @path. SR_NOT_FOUND, SR_IO, SR_NO_SPACE. */
 int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err);
 /* Facts with the check value of @key. */
-struct sr_key_facts sr_key_facts_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
+struct sr_key_metadata sr_key_metadata_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
                                     uint64_t since_ms);
 
 #endif

@@ -42,24 +42,24 @@ int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t data_key_id, co
                : status;
 }
 
-struct sr_key_facts sr_key_facts_of(const uint8_t key[SR_KEY_BYTES], uint32_t id, uint64_t since_ms)
+struct sr_key_metadata sr_key_metadata_of(const uint8_t key[SR_KEY_BYTES], uint32_t id, uint64_t since_ms)
 {
-    struct sr_key_facts facts = {.id = id, .since_ms = since_ms};
+    struct sr_key_metadata metadata = {.id = id, .since_ms = since_ms};
     uint8_t derived[SR_KEY_BYTES];
     sr_check(sr_hkdf((struct sr_bytes){key, SR_KEY_BYTES}, (struct sr_bytes){0},
                      sr_bytes_of("strongroom key check"), derived, NULL) == SR_OK);
-    (void)snprintf(facts.check, sizeof(facts.check), "%016" PRIx64, sr_get_u64(derived));
-    return facts;
+    (void)snprintf(metadata.check, sizeof(metadata.check), "%016" PRIx64, sr_get_u64(derived));
+    return metadata;
 }
 
-void sr_keyring_facts(const struct sr_keyring *keyring, struct sr_keyring_facts *ret)
+void sr_keyring_metadata(const struct sr_keyring *keyring, struct sr_keyring_metadata *ret)
 {
     pthread_rwlock_rdlock(&lock);
     ret->master_key = keyring->master_key;
     ret->count = keyring->count;
     for (size_t i = 0; i < ret->count; i++) {
         const struct data_key *data_key = &keyring->data_keys[i];
-        ret->data_keys[i] = sr_key_facts_of(data_key->key, data_key->id, data_key->created_ms);
+        ret->data_keys[i] = sr_key_metadata_of(data_key->key, data_key->id, data_key->created_ms);
     }
     pthread_rwlock_unlock(&lock);
 }
@@ -68,7 +68,7 @@ int sr_keyring_find_master_key(const struct sr_keyring *keyring, const struct sr
                         size_t *ret_position, struct sr_err *err)
 {
     for (size_t i = 0; i < master_keys->count; i++) {
-        struct sr_key_facts offered = sr_key_facts_of(master_keys->keys[i], 0, 0);
+        struct sr_key_metadata offered = sr_key_metadata_of(master_keys->keys[i], 0, 0);
         if (strcmp(offered.check, keyring->master_key.check) == 0) {
             *ret_position = i;
             return SR_OK;
@@ -81,7 +81,7 @@ int sr_keyring_find_master_key(const struct sr_keyring *keyring, const struct sr
         keyring->master_key.check);
 }
 
-void sr_keyring_draw(struct sr_keyring *keyring)
+void sr_keyring_generate_key(struct sr_keyring *keyring)
 {
     sr_check(keyring->count < SR_DATA_KEYS_MAX);
     for (uint32_t i = 0; i < keyring->count; i++) {
@@ -120,9 +120,9 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct
     next->member_id = keyring->member_id;
     copy_keys(next, keyring, change == SR_KEYRING_DESTROY ? keyring->count - 1 : 0);
     if (change == SR_KEYRING_ROTATE) {
-        sr_keyring_draw(next);
+        sr_keyring_generate_key(next);
     } else if (change == SR_KEYRING_REWRAP) {
-        next->master_key = sr_key_facts_of(master_keys->keys[0], 0, sr_clock_wall_ms());
+        next->master_key = sr_key_metadata_of(master_keys->keys[0], 0, sr_clock_wall_ms());
     }
     keyring->changes++;
     int status = sr_keyring_write(next, path, master_keys->keys[position], err);

@@ -42,7 +42,7 @@
 /* ---- Making ---- */
 
 /* SHA-256 over @label, a 0 byte and @data. */
-static int labelled(const char *label, struct sr_bytes data, uint8_t ret[SR_SHA256_BYTES],
+static int labeled_sha256(const char *label, struct sr_bytes data, uint8_t ret[SR_SHA256_BYTES],
                     struct sr_err *err)
 {
     uint8_t *message = sr_secret_alloc(strlen(label) + 1 + data.size);
@@ -60,7 +60,7 @@ static int public_id(struct sr_recovery_public *key, struct sr_err *err)
     uint8_t digest[SR_SHA256_BYTES];
     memcpy(both, key->x25519, 32);
     memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
-    int status = labelled(ID_LABEL, (struct sr_bytes){both, sizeof(both)}, digest, err);
+    int status = labeled_sha256(ID_LABEL, (struct sr_bytes){both, sizeof(both)}, digest, err);
     if (status == SR_OK) {
         memcpy(key->id, digest, SR_KEY_ID_BYTES);
     }
@@ -83,7 +83,7 @@ int sr_recovery_keys_id(const struct sr_recovery_public *keys, size_t count,
     }
     qsort(ids, count, SR_KEY_ID_BYTES, by_id);
     int status =
-        labelled(ID_LABEL, (struct sr_bytes){ids[0], count * SR_KEY_ID_BYTES}, digest, err);
+        labeled_sha256(ID_LABEL, (struct sr_bytes){ids[0], count * SR_KEY_ID_BYTES}, digest, err);
     if (status == SR_OK) {
         memcpy(ret, digest, SR_KEY_ID_BYTES);
     }
@@ -121,7 +121,7 @@ static int private_of(const uint8_t root[ROOT_BYTES], struct sr_recovery_private
     return SR_OK;
 }
 
-int sr_recovery_draw(struct sr_recovery_private **ret, struct sr_err *err)
+int sr_recovery_generate(struct sr_recovery_private **ret, struct sr_err *err)
 {
     uint8_t root[ROOT_BYTES];
     sr_random_bytes(root, sizeof(root));
@@ -144,7 +144,7 @@ static void format(const char *word, struct sr_bytes data,
     uint8_t digest[SR_SHA256_BYTES];
     char base64[BASE64_MAX + 1];
     sr_check(data.size + CHECKSUM_BYTES <= sizeof(blob));
-    sr_check(labelled(word, data, digest, NULL) == SR_OK);
+    sr_check(labeled_sha256(word, data, digest, NULL) == SR_OK);
     memcpy(blob, data.data, data.size);
     memcpy(blob + data.size, digest, CHECKSUM_BYTES);
     (void)EVP_EncodeBlock((unsigned char *)base64, blob, (int)(data.size + CHECKSUM_BYTES));
@@ -186,16 +186,16 @@ static bool decode_base64(struct sr_bytes text, uint8_t *out, size_t size)
     uint8_t padded[BASE64_MAX];
     char again[BASE64_MAX + 1];
     size_t chars = (size + 2) / 3 * 4;
-    bool good = text.size == chars && chars <= sizeof(padded) &&
+    bool ok = text.size == chars && chars <= sizeof(padded) &&
                 EVP_DecodeBlock(padded, text.data, (int)chars) == (int)(chars / 4 * 3);
-    if (good) {
+    if (ok) {
         (void)EVP_EncodeBlock((unsigned char *)again, padded, (int)size);
-        good = memcmp(again, text.data, chars) == 0;
+        ok = memcmp(again, text.data, chars) == 0;
         memcpy(out, padded, size);
     }
     sr_secret_wipe(padded, sizeof(padded));
     sr_secret_wipe(again, sizeof(again));
-    return good;
+    return ok;
 }
 
 /* Read what follows @word: @size bytes and their checksum. */
@@ -214,7 +214,7 @@ static int parse(const char *word, struct sr_bytes line, uint8_t *out, size_t si
         return sr_err_set(err, SR_KEY, "what follows \"%s\" is not the Base64 of %zu bytes", word,
                           size + CHECKSUM_BYTES);
     }
-    int status = labelled(word, (struct sr_bytes){blob, size}, digest, err);
+    int status = labeled_sha256(word, (struct sr_bytes){blob, size}, digest, err);
     if (status == SR_OK && memcmp(digest, blob + size, CHECKSUM_BYTES) != 0) {
         status = sr_err_set(err, SR_KEY,
                             "its checksum is wrong: a character differs from what was "
@@ -285,7 +285,7 @@ static int check_file(int fd, bool secret, struct sr_err *err)
     if (!S_ISREG(stat.st_mode)) {
         return sr_err_set(err, SR_KEY, "not a regular file");
     }
-    if (secret && sr_secret_file_is_open(&stat)) {
+    if (secret && sr_secret_file_is_exposed(&stat)) {
         return sr_err_set(err, SR_KEY, "mode %03o lets others in; only its owner may read it",
                           (unsigned)(stat.st_mode & 0777));
     }

@@ -60,14 +60,14 @@ uint64_t sr_siphash(const uint8_t key[SR_SIPHASH_KEY_BYTES], struct sr_bytes inp
         k0 ^ UINT64_C(0x6c7967656e657261),
         k1 ^ UINT64_C(0x7465646279746573),
     };
-    size_t whole = input.size & ~(size_t)7;
+    size_t aligned = input.size & ~(size_t)7;
     uint64_t last = (uint64_t)input.size << 56;
 
-    for (size_t i = 0; i < whole; i += 8) {
+    for (size_t i = 0; i < aligned; i += 8) {
         absorb(&s, get_u64_le(input.data + i));
     }
-    for (size_t i = whole; i < input.size; i++) {
-        last |= (uint64_t)input.data[i] << (8 * (i - whole));
+    for (size_t i = aligned; i < input.size; i++) {
+        last |= (uint64_t)input.data[i] << (8 * (i - aligned));
     }
     absorb(&s, last);
     s.v2 ^= 0xff;

@@ -71,7 +71,7 @@ void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch)
     cipher->as_of = epoch;
 }
 
-void sr_subject_cipher_forget(struct sr_subject_cipher *cipher)
+void sr_subject_cipher_wipe_key(struct sr_subject_cipher *cipher)
 {
     static const uint8_t none[SR_KEY_BYTES];
     sr_gcm_set_key(cipher->gcm, none);
@@ -105,13 +105,13 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
     return subject;
 }
 
-void sr_subject_expect(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
+void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
 {
     struct sr_subject subject = sr_subject_named(cipher, prefix);
     pthread_rwlock_rdlock(&cipher->table->lock);
-    sr_subject_index_fetch(cipher->table, subject.id, cipher->expected.id);
+    sr_subject_index_prefetch(cipher->table, subject.id, cipher->prefetched.id);
     pthread_rwlock_unlock(&cipher->table->lock);
-    cipher->expected = subject;
+    cipher->prefetched = subject;
 }
 
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
@@ -126,7 +126,7 @@ bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, 
 
     pthread_rwlock_rdlock(&cipher->table->lock);
     subject.epoch = sr_subjects_epoch_of(cipher->table, subject.id);
-    enum sr_subject_state state = sr_subjects_look(cipher->table, &subject, key);
+    enum sr_subject_state state = sr_subjects_find_locked(cipher->table, &subject, key);
     sr_check(state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW);
     sr_gcm_set_key(cipher->gcm, key);
     sr_secret_wipe(key, sizeof(key));
@@ -154,9 +154,9 @@ int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, s
     struct sr_subject subject = sr_subject_of(cipher, name, ciphertext);
     uint8_t key[SR_KEY_BYTES];
     pthread_rwlock_rdlock(&cipher->table->lock);
-    enum sr_subject_state state = sr_subjects_look(cipher->table, &subject, key);
+    enum sr_subject_state state = sr_subjects_find_locked(cipher->table, &subject, key);
     if (state == SR_SUBJECT_ERASED &&
-        sr_subjects_look_back(cipher->table, &subject, cipher->as_of, key)) {
+        sr_subjects_find_erased(cipher->table, &subject, cipher->as_of, key)) {
         state = SR_SUBJECT_KNOWN;
     }
     bool decrypted = (state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW) &&

@@ -34,7 +34,7 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
 /* A value of the subject @prefix will be sealed soon: have the processor fetch its key. That takes
  * two dependent reads of memory. Each call begins the first for its subject, and the second for the
  * one before. */
-void sr_subject_expect(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
+void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
 /* Seal @value of the record @name, whose first @subject_size bytes are its subject. @out takes
  * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key has a row already. */
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,

@@ -12,7 +12,7 @@
 /* The bits of a slot that name a row. The others tell most ids apart, without their rows. */
 #define ROW_MASK (2 * SR_SUBJECTS_MAX - 1)
 /* With each new row, so many go into the larger index. It takes over when the other is 4/7 full. */
-#define MOVES 8
+#define REHASH_STEP_ROWS 8
 
 _Static_assert((ROW_MASK & (ROW_MASK + 1)) == 0, "a mask");
 
@@ -85,7 +85,7 @@ void sr_subject_index_set(const struct sr_subjects *table, struct sr_subject_ind
     *slot_of(table, index, id) = tag_of(id) | (number + 1);
 }
 
-void sr_subject_index_fetch(const struct sr_subjects *table, const uint8_t *id,
+void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
                             const uint8_t *earlier_id)
 {
     struct sr_subject_index index = table->index;
@@ -93,7 +93,7 @@ void sr_subject_index_fetch(const struct sr_subjects *table, const uint8_t *id,
     uint32_t slot = index.slots[probe(index, home_of(table, index, earlier_id), earlier_id)];
     if (slot != 0) {
         __builtin_prefetch(row_in(table, slot));
-        __builtin_prefetch(&row_in(table, slot)->follows);
+        __builtin_prefetch(&row_in(table, slot)->has_predecessor);
     }
 }
 
@@ -107,7 +107,7 @@ void sr_subject_index_reserve(struct sr_subjects *table)
         table->larger = sr_subject_index_new(table->index.bits + 1);
         table->larger_rows = 0;
     }
-    for (int i = 0; i < MOVES && table->larger_rows < table->point.rows; i++) {
+    for (int i = 0; i < REHASH_STEP_ROWS && table->larger_rows < table->point.rows; i++) {
         sr_subject_index_set(table, table->larger, table->larger_rows++);
     }
     if (table->larger_rows == table->point.rows) {

@@ -38,7 +38,7 @@ void sr_subjects_free(struct sr_subjects *table)
         sr_secret_free(table->blocks[i], SR_HUGE_BYTES);
     }
     sr_secret_free(table->epoch_keys, table->epoch_capacity * SR_KEY_BYTES);
-    sr_buf_close(&table->doomed);
+    sr_buf_close(&table->pending_destroy);
     sr_subject_index_free(table->index);
     sr_subject_index_free(table->larger);
     pthread_rwlock_destroy(&table->lock);
@@ -64,34 +64,34 @@ uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id
     return row != NULL && row->erased == 0 ? row->subject.epoch : table->point.epoch;
 }
 
-enum sr_subject_state sr_subjects_look(const struct sr_subjects *table,
+enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,
                                        const struct sr_subject *subject, uint8_t *ret_key)
 {
     const struct sr_subject_row *row = row_of(table, subject->id);
     if (row != NULL &&
-        (subject->epoch < row->erased || (row->follows && subject->epoch < row->subject.epoch))) {
+        (subject->epoch < row->erased || (row->has_predecessor && subject->epoch < row->subject.epoch))) {
         return SR_SUBJECT_ERASED;
     }
-    bool lives = row != NULL && row->erased == 0;
+    bool is_live = row != NULL && row->erased == 0;
     if (subject->epoch == 0 ||
-        subject->epoch != (lives ? row->subject.epoch : table->point.epoch)) {
+        subject->epoch != (is_live ? row->subject.epoch : table->point.epoch)) {
         return SR_SUBJECT_MISSING;
     }
-    if (ret_key != NULL && lives) {
+    if (ret_key != NULL && is_live) {
         memcpy(ret_key, row->key, SR_KEY_BYTES);
     } else if (ret_key != NULL) {
         sr_subject_derive(epoch_key(table, subject->epoch), SR_DERIVE_SUBJECT,
                           (struct sr_bytes){subject->id, SR_SUBJECT_ID_BYTES}, ret_key);
     }
-    return lives ? SR_SUBJECT_KNOWN : SR_SUBJECT_NEW;
+    return is_live ? SR_SUBJECT_KNOWN : SR_SUBJECT_NEW;
 }
 
-bool sr_subjects_look_back(const struct sr_subjects *table, const struct sr_subject *subject,
+bool sr_subjects_find_erased(const struct sr_subjects *table, const struct sr_subject *subject,
                            uint32_t as_of, uint8_t *ret_key)
 {
-    for (size_t at = table->doomed.size; at > 0; at -= 4) {
+    for (size_t at = table->pending_destroy.size; at > 0; at -= 4) {
         const struct sr_subject_row *row =
-            sr_subjects_row(table, sr_get_u32(table->doomed.data + at - 4));
+            sr_subjects_row(table, sr_get_u32(table->pending_destroy.data + at - 4));
         if (row->erased <= as_of) {
             break;
         }
@@ -107,7 +107,7 @@ enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct s
                                        uint8_t *ret_key)
 {
     pthread_rwlock_rdlock(&table->lock);
-    enum sr_subject_state state = sr_subjects_look(table, subject, ret_key);
+    enum sr_subject_state state = sr_subjects_find_locked(table, subject, ret_key);
     pthread_rwlock_unlock(&table->lock);
     return state;
 }
@@ -128,11 +128,11 @@ static bool append(struct sr_subjects *table, struct sr_subject_row *row)
         if (number % BLOCK_ROWS == 0) {
             table->blocks[number / BLOCK_ROWS] = sr_secret_alloc(SR_HUGE_BYTES);
         }
-        row->follows = row_of(table, row->subject.id) != NULL;
+        row->has_predecessor = row_of(table, row->subject.id) != NULL;
         *sr_subjects_row(table, number) = *row;
         pthread_rwlock_wrlock(&table->lock);
         sr_subject_index_set(table, table->index, table->point.rows++);
-        table->living += row->erased == 0;
+        table->live_count += row->erased == 0;
         pthread_rwlock_unlock(&table->lock);
     }
     sr_secret_wipe(row, sizeof(*row));
@@ -142,9 +142,9 @@ static bool append(struct sr_subjects *table, struct sr_subject_row *row)
 bool sr_subjects_add(struct sr_subjects *table, const struct sr_subject *subject)
 {
     struct sr_subject_row row = {.subject = *subject};
-    bool fits = sr_subjects_find(table, subject, row.key) != SR_SUBJECT_NEW || append(table, &row);
+    bool ok = sr_subjects_find(table, subject, row.key) != SR_SUBJECT_NEW || append(table, &row);
     sr_secret_wipe(&row, sizeof(row));
-    return fits;
+    return ok;
 }
 
 /* With the lock: make @epoch the current one, and return the place for its key. */
@@ -201,8 +201,8 @@ bool sr_subjects_erase(struct sr_subjects *table, const uint8_t id[SR_SUBJECT_ID
     advance(table, random);
     if (row != NULL && row->erased == 0) {
         row->erased = table->point.epoch;
-        table->living--;
-        sr_buf_append_u32(&table->doomed, sr_subject_index_find(table, id) - 1);
+        table->live_count--;
+        sr_buf_append_u32(&table->pending_destroy, sr_subject_index_find(table, id) - 1);
     }
     pthread_rwlock_unlock(&table->lock);
     return had_key;
@@ -216,16 +216,16 @@ void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch)
     memmove(table->epoch_keys, epoch_key(table, epoch), kept * SR_KEY_BYTES);
     sr_secret_wipe(table->epoch_keys + kept, (table->epoch_capacity - kept) * SR_KEY_BYTES);
     table->oldest_epoch = epoch;
-    while (table->doomed.size > 0) {
-        struct sr_subject_row *row = sr_subjects_row(table, sr_get_u32(table->doomed.data));
+    while (table->pending_destroy.size > 0) {
+        struct sr_subject_row *row = sr_subjects_row(table, sr_get_u32(table->pending_destroy.data));
         if (row->erased > epoch) {
             break;
         }
         sr_secret_wipe(row->key, SR_KEY_BYTES);
-        sr_buf_consume(&table->doomed, 4);
+        sr_buf_consume(&table->pending_destroy, 4);
     }
     for (struct sr_list *at = table->ciphers.next; at != &table->ciphers; at = at->next) {
-        sr_subject_cipher_forget((struct sr_subject_cipher *)at);
+        sr_subject_cipher_wipe_key((struct sr_subject_cipher *)at);
     }
     pthread_rwlock_unlock(&table->lock);
 }
@@ -246,7 +246,7 @@ int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, 
                      struct sr_buf *out, struct sr_err *err)
 {
     uint32_t end =
-        point.rows - first > SR_SUBJECT_PIECE_ROWS ? first + SR_SUBJECT_PIECE_ROWS : point.rows;
+        point.rows - first > SR_SUBJECT_CHUNK_ROWS ? first + SR_SUBJECT_CHUNK_ROWS : point.rows;
     /* A buffer that grows leaves copies behind. */
     sr_buf_reserve(out,
                    SR_KEY_BYTES + (size_t)(end - first) * SR_SUBJECT_ROW_BYTES + SR_AEAD_TAG_BYTES);
@@ -273,56 +273,56 @@ static bool unpack_row(struct sr_subjects *table, struct sr_reader *reader)
     row.subject.epoch = sr_read_u32(reader);
     row.erased = sr_read_u32(reader);
     const struct sr_subject_row *before = row_of(table, row.subject.id);
-    bool fits = !reader->failed && row.subject.epoch > 0 &&
+    bool ok = !reader->failed && row.subject.epoch > 0 &&
                 row.subject.epoch <= table->point.epoch && row.erased <= table->point.epoch &&
                 (row.erased == 0 || row.erased > row.subject.epoch) &&
                 (before == NULL || (before->erased != 0 && before->erased <= row.subject.epoch)) &&
                 append(table, &row);
     sr_secret_wipe(&row, sizeof(row));
-    return fits;
+    return ok;
 }
 
-int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_bytes piece,
+int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_bytes chunk,
                        struct sr_err *err)
 {
-    struct sr_reader reader = sr_reader_of(piece.data, piece.size);
-    bool fits = epoch > 0 && (table->point.epoch == 0 || table->point.epoch == epoch);
-    if (fits && table->point.rows == 0) {
+    struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
+    bool ok = epoch > 0 && (table->point.epoch == 0 || table->point.epoch == epoch);
+    if (ok && table->point.rows == 0) {
         pthread_rwlock_wrlock(&table->lock);
         sr_read_copy(&reader, enter_epoch(table, epoch), SR_KEY_BYTES);
         pthread_rwlock_unlock(&table->lock);
-        fits = !reader.failed;
+        ok = !reader.failed;
     }
-    while (fits && sr_reader_left(&reader) > 0) {
-        fits = unpack_row(table, &reader);
+    while (ok && sr_reader_left(&reader) > 0) {
+        ok = unpack_row(table, &reader);
     }
-    return fits ? SR_OK : sr_err_set(err, SR_CORRUPT, "impossible keys of subjects");
+    return ok ? SR_OK : sr_err_set(err, SR_CORRUPT, "impossible keys of subjects");
 }
 
 /* ---- How far it is ---- */
 
-void sr_subjects_lend(struct sr_subjects *table)
+void sr_subjects_export_begin(struct sr_subjects *table)
 {
-    atomic_fetch_add(&table->lent, 1);
+    atomic_fetch_add(&table->exports, 1);
 }
 
-void sr_subjects_take_back(struct sr_subjects *table)
+void sr_subjects_export_end(struct sr_subjects *table)
 {
-    atomic_fetch_sub(&table->lent, 1);
+    atomic_fetch_sub(&table->exports, 1);
 }
 
 bool sr_subjects_are_destroyed(struct sr_subjects *table, uint32_t epoch)
 {
     pthread_rwlock_rdlock(&table->lock);
-    bool are = table->oldest_epoch >= epoch && atomic_load(&table->lent) == 0;
+    bool destroyed = table->oldest_epoch >= epoch && atomic_load(&table->exports) == 0;
     pthread_rwlock_unlock(&table->lock);
-    return are;
+    return destroyed;
 }
 
 void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint64_t *ret_bytes)
 {
     pthread_rwlock_rdlock(&table->lock);
-    *ret_subjects = table->living;
+    *ret_subjects = table->live_count;
     *ret_bytes = (table->point.rows + BLOCK_ROWS - 1) / BLOCK_ROWS * SR_HUGE_BYTES +
                  sr_subject_index_bytes(table->index);
     pthread_rwlock_unlock(&table->lock);

@@ -21,7 +21,7 @@
 #define SR_SUBJECT_ID_BYTES 16
 /* A packed row: id, key (zeros if erased), its epoch u32, the epoch that its erasure began u32. */
 #define SR_SUBJECT_ROW_BYTES  (SR_SUBJECT_ID_BYTES + SR_KEY_BYTES + 8)
-#define SR_SUBJECT_PIECE_ROWS 16384u
+#define SR_SUBJECT_CHUNK_ROWS 16384u
 
 struct sr_subjects;
 
@@ -58,8 +58,8 @@ bool sr_subjects_add(struct sr_subjects *table, const struct sr_subject *subject
 /* Mark the subject @id as erased, and advance. Returns whether it had a key. */
 bool sr_subjects_erase(struct sr_subjects *table, const uint8_t id[SR_SUBJECT_ID_BYTES],
                        const uint8_t random[SR_KEY_BYTES]);
-/* Append the next @piece of a table that was packed in @epoch. SR_CORRUPT. */
-int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_bytes piece,
+/* Append the next @chunk of a table that was packed in @epoch. SR_CORRUPT. */
+int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_bytes chunk,
                        struct sr_err *err);
 
 /* ---- Any thread ---- */
@@ -69,15 +69,15 @@ int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_byte
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
                                        uint8_t *ret_key);
 /* Append a piece of the table at @point to @out, which the caller wipes: the epoch key if @first is
- * 0, and up to SR_SUBJECT_PIECE_ROWS rows from @first on. SR_REJECTED: keys of that point have been
+ * 0, and up to SR_SUBJECT_CHUNK_ROWS rows from @first on. SR_REJECTED: keys of that point have been
  * destroyed. */
 int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, uint32_t first,
                      struct sr_buf *out, struct sr_err *err);
 /* Wipe all keys that only epochs before @epoch had. */
 void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch);
 /* Around the time in which a packed copy is on its way to a target. */
-void sr_subjects_lend(struct sr_subjects *table);
-void sr_subjects_take_back(struct sr_subjects *table);
+void sr_subjects_export_begin(struct sr_subjects *table);
+void sr_subjects_export_end(struct sr_subjects *table);
 /* Whether the keys before @epoch are destroyed, and no copy is on its way. */
 bool sr_subjects_are_destroyed(struct sr_subjects *table, uint32_t epoch);
 /* How many subjects have a key, and how much memory the table takes. */

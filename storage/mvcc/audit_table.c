@@ -165,7 +165,7 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
     mdb_cursor_close(rows);
     if (code != 0) {
         return code == MDB_NOTFOUND
-                   ? sr_audit_fault(err, number, "truncated: the log ends before it")
+                   ? sr_audit_corrupt(err, number, "truncated: the log ends before it")
                    : sr_lmdb_failed(code, "read", err);
     }
     size_t size = encrypted.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
@@ -177,9 +177,9 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
                                             (struct sr_bytes){encrypted.mv_data, encrypted.mv_size},
                                             sr_buf_extend(&cursor->plain, size), err);
     if (status != SR_OK || !sr_audit_block_open((struct sr_bytes){cursor->plain.data, size}, ret)) {
-        return sr_audit_fault(err, number, "edited or moved: the seal of its block is broken");
+        return sr_audit_corrupt(err, number, "edited or moved: the seal of its block is broken");
     }
-    return ret->first <= number ? SR_OK : sr_audit_fault(err, number, "deleted");
+    return ret->first <= number ? SR_OK : sr_audit_corrupt(err, number, "deleted");
 }
 
 static int pruned(uint64_t base, struct sr_err *err)
@@ -239,10 +239,10 @@ int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, st
     if (status != SR_OK) {
         return status;
     }
-    status = sr_audit_follow(&cursor->at, ret, err);
+    status = sr_audit_link_advance(&cursor->at, ret, err);
     if (status == SR_OK && cursor->at.number >= head->number &&
         !sr_audit_link_equal(&cursor->at, head)) {
-        status = sr_audit_fault(err, ret->first, "forked: its block is not the head of the state");
+        status = sr_audit_corrupt(err, ret->first, "forked: its block is not the head of the state");
     }
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
 }

@@ -25,7 +25,7 @@ struct event {
     struct sr_idx_key key;
 };
 
-struct slice {
+struct batch {
     struct sr_store *store;
     MDB_txn *txn;
     MDB_cursor *idx;
@@ -45,7 +45,7 @@ bool sr_compaction_has_work(const struct sr_compaction *compaction, int64_t limi
     return compaction->cursor_rev <= limit;
 }
 
-void sr_compaction_aim(struct sr_compaction *compaction, int64_t target)
+void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
 {
     if (target <= compaction->target) {
         return;
@@ -83,7 +83,7 @@ static int parse_event(const MDB_val *key, const MDB_val *data, struct event *re
 }
 
 /* Read up to @count events, starting at (@revision, @sub) and not beyond the limit. */
-static int read_group(struct slice *slice, int64_t revision, uint32_t sub, size_t count,
+static int read_group(struct batch *batch, int64_t revision, uint32_t sub, size_t count,
                       size_t *ret_count, struct sr_err *err)
 {
     uint8_t bytes[SR_LOG_KEY_BYTES];
@@ -93,19 +93,19 @@ static int read_group(struct slice *slice, int64_t revision, uint32_t sub, size_
         MDB_val key = {sizeof(bytes), bytes};
         MDB_val data;
         sr_log_key_pack(bytes, revision, sub, 0);
-        int status = mdb_cursor_get(slice->log, &key, &data, MDB_SET_RANGE);
+        int status = mdb_cursor_get(batch->log, &key, &data, MDB_SET_RANGE);
         if (status == MDB_NOTFOUND) {
             break;
         }
         if (status != 0) {
             return sr_lmdb_failed(status, "compaction: read log", err);
         }
-        struct event *event = &slice->events[have];
+        struct event *event = &batch->events[have];
         status = parse_event(&key, &data, event, err);
         if (status != SR_OK) {
             return status;
         }
-        if (event->revision > slice->limit) {
+        if (event->revision > batch->limit) {
             break;
         }
         have++;
@@ -117,21 +117,21 @@ static int read_group(struct slice *slice, int64_t revision, uint32_t sub, size_
 }
 
 /* Look up each piece again: after a deletion it is not certain where LMDB leaves the cursor. */
-static int remove_record(struct slice *slice, size_t encrypted_name_size,
+static int remove_record(struct batch *batch, size_t encrypted_name_size,
                          const struct sr_version *version, struct sr_err *err)
 {
-    struct sr_table_digests *digests = &slice->store->lmdb.digests;
+    struct sr_table_digests *digests = &batch->store->lmdb.digests;
     size_t size = 1;
 
     digests->sums[SR_DIGEST_LOG] -=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
-    for (size_t piece = 0; piece * SR_RECORD_CHUNK_BYTES < size; piece++) {
+    for (size_t chunk = 0; chunk * SR_RECORD_CHUNK_BYTES < size; chunk++) {
         MDB_val data;
-        if (sr_record_find_piece(slice->log, version, piece, &data, err) != SR_OK) {
+        if (sr_record_find_chunk(batch->log, version, chunk, &data, err) != SR_OK) {
             return sr_err_prefix(err, "compaction");
         }
-        size = piece == 0 ? sr_record_bytes(&data, encrypted_name_size, version) : size;
-        int status = mdb_cursor_del(slice->log, 0);
+        size = chunk == 0 ? sr_record_bytes(&data, encrypted_name_size, version) : size;
+        int status = mdb_cursor_del(batch->log, 0);
         if (status != 0) {
             return sr_lmdb_failed(status, "compaction: remove record", err);
         }
@@ -140,19 +140,19 @@ static int remove_record(struct slice *slice, size_t encrypted_name_size,
 }
 
 /* Remove the version at the idx cursor. */
-static int remove_version(struct slice *slice, size_t encrypted_name_size,
+static int remove_version(struct batch *batch, size_t encrypted_name_size,
                           const struct sr_version *version, struct sr_err *err)
 {
-    int status = mdb_cursor_del(slice->idx, 0);
+    int status = mdb_cursor_del(batch->idx, 0);
 
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: remove version", err);
     }
-    return remove_record(slice, encrypted_name_size, version, err);
+    return remove_record(batch, encrypted_name_size, version, err);
 }
 
 /* Move the idx cursor to the version of @event. It must exist as long as its record does. */
-static int find_version(struct slice *slice, struct event *event, struct sr_version *ret_version,
+static int find_version(struct batch *batch, struct event *event, struct sr_version *ret_version,
                         struct sr_err *err)
 {
     struct sr_bytes encrypted_name = {event->key.bytes, event->key.encrypted_name_size};
@@ -162,14 +162,14 @@ static int find_version(struct slice *slice, struct event *event, struct sr_vers
 
     sr_idx_key_set_revision(&event->key, event->revision);
     key = sr_idx_key_val(&event->key);
-    status = mdb_cursor_get(slice->idx, &key, &encrypted, MDB_SET_KEY);
+    status = mdb_cursor_get(batch->idx, &key, &encrypted, MDB_SET_KEY);
     if (status == MDB_NOTFOUND) {
         return corrupt(event->revision, "in the log but not in the index", err);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_header_decrypt(&slice->store->decryptor, slice->txn, encrypted_name, event->revision,
+    status = sr_header_decrypt(&batch->store->decryptor, batch->txn, encrypted_name, event->revision,
                             &encrypted, ret_version, err);
     if (status == SR_OK && ret_version->sub != event->sub) {
         return corrupt(event->revision, "index and log differ", err);
@@ -178,12 +178,12 @@ static int find_version(struct slice *slice, struct event *event, struct sr_vers
 }
 
 /* Remove the next older version of the event's key, if there is one. */
-static int remove_older(struct slice *slice, struct event *event, struct sr_err *err)
+static int remove_older(struct batch *batch, struct event *event, struct sr_err *err)
 {
     struct sr_version older;
     MDB_val key;
     MDB_val encrypted;
-    int status = mdb_cursor_get(slice->idx, &key, &encrypted, MDB_NEXT);
+    int status = mdb_cursor_get(batch->idx, &key, &encrypted, MDB_NEXT);
 
     if (status == MDB_NOTFOUND || (status == 0 && !sr_idx_key_same(&event->key, &key))) {
         return SR_OK;
@@ -191,50 +191,50 @@ static int remove_older(struct slice *slice, struct event *event, struct sr_err 
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_idx_entry_decrypt(&slice->store->decryptor, slice->txn, key, encrypted, &older, err);
+    status = sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &older, err);
     if (status == SR_OK) {
-        status = remove_version(slice, event->key.encrypted_name_size, &older, err);
+        status = remove_version(batch, event->key.encrypted_name_size, &older, err);
     }
     return status;
 }
 
 /* Remove the tombstone at the idx cursor, and the links that only its key has needed. */
-static int remove_tombstone(struct slice *slice, const struct event *event,
+static int remove_tombstone(struct batch *batch, const struct event *event,
                             const struct sr_version *version, struct sr_err *err)
 {
-    struct sr_store *store = slice->store;
+    struct sr_store *store = batch->store;
     struct sr_buf links = {0};
     int status = sr_name_is_grouped(store->lmdb.codec, event->key.bytes)
-                     ? sr_record_links(slice->log, version, &links, err)
+                     ? sr_record_links(batch->log, version, &links, err)
                      : SR_OK;
 
     if (status == SR_OK) {
-        status = remove_version(slice, event->key.encrypted_name_size, version, err);
+        status = remove_version(batch, event->key.encrypted_name_size, version, err);
     }
     if (status == SR_OK) {
-        status = sr_links_prune(&store->lmdb, &store->decryptor, slice->idx,
+        status = sr_links_prune(&store->lmdb, &store->decryptor, batch->idx,
                                 (struct sr_bytes){links.data, links.size}, err);
     }
     sr_buf_close(&links);
     return status;
 }
 
-static int work_on(struct slice *slice, struct event *event, struct sr_err *err)
+static int compact_event(struct batch *batch, struct event *event, struct sr_err *err)
 {
     struct sr_version version = {0};
-    int status = find_version(slice, event, &version, err);
+    int status = find_version(batch, event, &version, err);
 
     if (status == SR_OK) {
-        status = remove_older(slice, event, err);
+        status = remove_older(batch, event, err);
     }
-    if (status != SR_OK || !version.tombstone || event->revision == slice->target) {
+    if (status != SR_OK || !version.tombstone || event->revision == batch->target) {
         return status;
     }
-    status = find_version(slice, event, &version, err);
-    return status == SR_OK ? remove_tombstone(slice, event, &version, err) : status;
+    status = find_version(batch, event, &version, err);
+    return status == SR_OK ? remove_tombstone(batch, event, &version, err) : status;
 }
 
-static int work_through(struct slice *slice, struct sr_compaction *compaction, size_t events_max,
+static int compact_events(struct batch *batch, struct sr_compaction *compaction, size_t events_max,
                         struct sr_err *err)
 {
     size_t done = 0;
@@ -243,20 +243,20 @@ static int work_through(struct slice *slice, struct sr_compaction *compaction, s
         size_t want = events_max - done < GROUP_EVENTS ? events_max - done : GROUP_EVENTS;
         size_t count = 0;
         int status =
-            read_group(slice, compaction->cursor_rev, compaction->cursor_sub, want, &count, err);
+            read_group(batch, compaction->cursor_rev, compaction->cursor_sub, want, &count, err);
         for (size_t i = 0; status == SR_OK && i < count; i++) {
-            status = work_on(slice, &slice->events[i], err);
+            status = compact_event(batch, &batch->events[i], err);
         }
         if (status != SR_OK) {
             return status;
         }
         if (count > 0) {
-            compaction->cursor_rev = slice->events[count - 1].revision;
-            compaction->cursor_sub = slice->events[count - 1].sub + 1;
+            compaction->cursor_rev = batch->events[count - 1].revision;
+            compaction->cursor_sub = batch->events[count - 1].sub + 1;
             done += count;
         }
         if (count < want) {
-            compaction->cursor_rev = slice->limit + 1;
+            compaction->cursor_rev = batch->limit + 1;
             compaction->cursor_sub = 0;
             break;
         }
@@ -264,29 +264,29 @@ static int work_through(struct slice *slice, struct sr_compaction *compaction, s
     return SR_OK;
 }
 
-int sr_compaction_slice(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
+int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
                         int64_t limit, size_t events_max, struct sr_err *err)
 {
-    struct slice slice = {.store = store, .txn = txn, .target = compaction->target, .limit = limit};
+    struct batch batch = {.store = store, .txn = txn, .target = compaction->target, .limit = limit};
     int status;
 
     sr_check(limit <= compaction->target); /* readers may still need what comes later */
-    status = mdb_cursor_open(txn, store->lmdb.idx, &slice.idx);
+    status = mdb_cursor_open(txn, store->lmdb.idx, &batch.idx);
     if (status == 0) {
-        status = mdb_cursor_open(txn, store->lmdb.log, &slice.log);
+        status = mdb_cursor_open(txn, store->lmdb.log, &batch.log);
     }
     if (status == 0) {
-        slice.events = sr_calloc(GROUP_EVENTS, sizeof(*slice.events));
-        status = work_through(&slice, compaction, events_max, err);
-        sr_free(slice.events);
+        batch.events = sr_calloc(GROUP_EVENTS, sizeof(*batch.events));
+        status = compact_events(&batch, compaction, events_max, err);
+        sr_free(batch.events);
     } else {
         status = sr_lmdb_failed(status, "compaction", err);
     }
-    if (slice.idx != NULL) {
-        mdb_cursor_close(slice.idx);
+    if (batch.idx != NULL) {
+        mdb_cursor_close(batch.idx);
     }
-    if (slice.log != NULL) {
-        mdb_cursor_close(slice.log);
+    if (batch.log != NULL) {
+        mdb_cursor_close(batch.log);
     }
     return status;
 }

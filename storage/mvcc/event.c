@@ -64,7 +64,7 @@ static bool is_first(struct sr_event_reader *reader, MDB_val found,
 }
 
 /* Join the pieces of an event. @key and @data are its first piece. */
-static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data,
+static int join_chunks(struct sr_event_reader *reader, MDB_val key, MDB_val data,
                        struct sr_event *ret, struct sr_err *err)
 {
     struct sr_version *version = &ret->version;
@@ -76,9 +76,9 @@ static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data
     }
     version->mod_revision = (int64_t)sr_get_u64(key.mv_data);
     version->sub = sr_get_u32((const uint8_t *)key.mv_data + 8);
-    for (uint16_t piece = 0;; piece++) {
-        sr_log_key_pack(expected, version->mod_revision, version->sub, piece);
-        if (memcmp(key.mv_data, expected, sizeof(expected)) != 0 || piece == UINT16_MAX) {
+    for (uint16_t chunk = 0;; chunk++) {
+        sr_log_key_pack(expected, version->mod_revision, version->sub, chunk);
+        if (memcmp(key.mv_data, expected, sizeof(expected)) != 0 || chunk == UINT16_MAX) {
             return invalid_event(version->mod_revision, err);
         }
         sr_read_ahead(&reader->decryptor->log_ahead, key.mv_data,
@@ -129,7 +129,7 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
         return out_of_order(err);
     }
     sr_buf_clear(&reader->record);
-    status = join_pieces(reader, key, data, ret, err);
+    status = join_chunks(reader, key, data, ret, err);
     return status == SR_OK ? read_name(reader, ret, err) : status;
 }
 

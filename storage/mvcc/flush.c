@@ -33,18 +33,18 @@ struct flush {
 };
 
 /* Append @record to the log table, cut into pieces. */
-static int put_pieces(MDB_cursor *cursor, const struct sr_version *version, struct sr_bytes record,
+static int put_chunks(MDB_cursor *cursor, const struct sr_version *version, struct sr_bytes record,
                       struct sr_err *err)
 {
     uint8_t bytes[SR_LOG_KEY_BYTES];
-    uint16_t piece = 0;
+    uint16_t chunk = 0;
 
     for (size_t at = 0; at < record.size; at += SR_RECORD_CHUNK_BYTES) {
         size_t left = record.size - at;
         MDB_val key = {sizeof(bytes), bytes};
         MDB_val data = sr_lmdb_val((struct sr_bytes){
             record.data + at, left < SR_RECORD_CHUNK_BYTES ? left : SR_RECORD_CHUNK_BYTES});
-        sr_log_key_pack(bytes, version->mod_revision, version->sub, piece++);
+        sr_log_key_pack(bytes, version->mod_revision, version->sub, chunk++);
         int status = mdb_cursor_put(cursor, &key, &data, MDB_APPEND);
         if (status != 0) {
             return sr_lmdb_failed(status, "write log", err);
@@ -69,7 +69,7 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
     struct sr_table_digests *digests = &flush->store->lmdb.digests;
     digests->sums[SR_DIGEST_LOG] +=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
-    return put_pieces(cursor, version, (struct sr_bytes){flush->scratch.data, flush->scratch.size},
+    return put_chunks(cursor, version, (struct sr_bytes){flush->scratch.data, flush->scratch.size},
                       err);
 }
 
@@ -93,7 +93,7 @@ static int put_log(struct flush *flush, struct sr_err *err)
     return status;
 }
 
-static int choose_form(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
+static int choose_format(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     lmdb->is_short = atomic_load(&lmdb->may_shorten);
     return lmdb->is_short ? sr_lmdb_format_add(lmdb, txn, SR_STORE_SHORT, err) : SR_OK;
@@ -103,7 +103,7 @@ static int fill(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
     uint8_t packed[SR_STATE_BYTES];
-    int status = choose_form(&store->lmdb, flush->txn, err);
+    int status = choose_format(&store->lmdb, flush->txn, err);
 
     if (status == SR_OK && flush->memtable != NULL) {
         flush->state = flush->memtable->state;
@@ -112,7 +112,7 @@ static int fill(struct flush *flush, struct sr_err *err)
             status = sr_audit_write(store, flush->txn, flush->memtable, flush->may_remove, err);
         }
         if (status == SR_OK) {
-            status = sr_requests_write(store, flush->txn, flush->memtable->remembered,
+            status = sr_requests_write(store, flush->txn, flush->memtable->dedup,
                                        &flush->state.requests, flush->may_remove, err);
         }
         if (status == SR_OK) {
@@ -133,15 +133,15 @@ static int fill(struct flush *flush, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    sr_compaction_aim(&flush->compaction, flush->state.compact_revision);
+    sr_compaction_set_target(&flush->compaction, flush->state.compact_revision);
     flush->limit = sr_pin_limit(store, flush->compaction.target);
     /* Compaction uses the index to find older versions. So the index must have all events up to the
      * limit. */
     if (flush->may_remove && sr_compaction_has_work(&flush->compaction, flush->limit) &&
         flush->index_buffer.indexed >= flush->limit) {
         atomic_store(&store->compacting_to, flush->compaction.target);
-        status = sr_compaction_slice(store, flush->txn, &flush->compaction, flush->limit,
-                                     SR_COMPACTION_SLICE_EVENTS, err);
+        status = sr_compaction_step(store, flush->txn, &flush->compaction, flush->limit,
+                                     SR_COMPACTION_BATCH_EVENTS, err);
     }
     if (status != SR_OK) {
         return status;
@@ -201,7 +201,7 @@ static void finish_flush(struct flush *flush)
         sr_check(store->frozen == memtable); /* only this thread clears it */
         store->frozen = NULL;
     }
-    drained = sr_index_buffer_turn(store, &flush->index_buffer,
+    drained = sr_index_buffer_rotate(store, &flush->index_buffer,
                                    compacting && flush->index_buffer.indexed < flush->limit);
     pthread_mutex_unlock(&store->mutex);
     sr_memtable_unref(drained);
@@ -210,8 +210,8 @@ static void finish_flush(struct flush *flush)
     }
     sr_count(&store->metrics.flushed_entries,
              atomic_load_explicit(&memtable->entries, memory_order_relaxed));
-    sr_requests_release(memtable->remembered);
-    memtable->remembered = NULL;
+    sr_requests_release(memtable->dedup);
+    memtable->dedup = NULL;
     sr_lease_changes_free(memtable->leases);
     memtable->leases = NULL;
     sr_system_records_unref(store->durable_records);
@@ -260,11 +260,11 @@ out:
     return classify_short_write(store, status, err);
 }
 
-int sr_store_index_rest(struct sr_store *store, struct sr_err *err)
+int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
 {
     int status = SR_OK;
 
-    (void)sr_index_buffer_turn(store, &store->index_buffer, true); /* no table is let go here */
+    (void)sr_index_buffer_rotate(store, &store->index_buffer, true); /* no table is let go here */
     while (status == SR_OK && store->index_buffer.flushing != NULL) {
         struct flush flush = {.store = store,
                               .state = store->durable,
@@ -277,13 +277,13 @@ int sr_store_index_rest(struct sr_store *store, struct sr_err *err)
         }
         finish_flush(&flush);
         /* Go on with the headers that were collected meanwhile. */
-        (void)sr_index_buffer_turn(store, &store->index_buffer, true);
+        (void)sr_index_buffer_rotate(store, &store->index_buffer, true);
     }
     return status;
 }
 
 /* Write one transaction. @ret_again: the frozen memtable had to wait for the index buffer. */
-static int flush_some(struct sr_store *store, bool *ret_again, struct sr_err *err)
+static int flush_step(struct sr_store *store, bool *ret_again, struct sr_err *err)
 {
     struct flush flush = {
         .store = store, .compaction = store->compaction, .index_buffer = store->index_buffer};
@@ -297,8 +297,8 @@ static int flush_some(struct sr_store *store, bool *ret_again, struct sr_err *er
     pthread_mutex_unlock(&store->mutex);
     *ret_again = flush.memtable != NULL && sr_index_buffer_is_full(store);
     limit = sr_pin_limit(store, store->compaction.target);
-    if (flush.memtable == NULL && !sr_index_buffer_is_behind(store) &&
-        (!sr_compaction_has_work(&store->compaction, limit) || sr_pin_is_any(store))) {
+    if (flush.memtable == NULL && !sr_index_buffer_is_lagging(store) &&
+        (!sr_compaction_has_work(&store->compaction, limit) || sr_pin_any_held(store))) {
         atomic_store(&store->compaction_pending, false);
         return SR_OK;
     }
@@ -324,9 +324,9 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
         return status;
     }
     while (status == SR_OK && again) {
-        status = flush_some(store, &again, &local);
+        status = flush_step(store, &again, &local);
     }
-    status = status == SR_OK ? sr_subject_file_tidy(store, &local) : status;
+    status = status == SR_OK ? sr_subject_file_cleanup(store, &local) : status;
     sr_store_refresh(store);
     sr_huge_trim();
     if (status == SR_OK) {

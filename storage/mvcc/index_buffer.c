@@ -12,7 +12,7 @@
 
 /* How many leaf pages of the index one transaction should change at most. LMDB holds them in memory
  * until the commit: 8 MiB. */
-#define SLICE_LEAVES ((size_t)2048)
+#define BATCH_LEAVES ((size_t)2048)
 
 static size_t entries_of(const struct sr_memtable *memtable)
 {
@@ -28,7 +28,7 @@ static size_t cost_of(size_t key_size, const struct sr_version *version)
 
 /* ---- Open ---- */
 
-static int gather_events(struct sr_store *store, struct sr_event_reader *reader, struct sr_err *err)
+static int load_headers(struct sr_store *store, struct sr_event_reader *reader, struct sr_err *err)
 {
     int64_t last = store->durable.revision;
     int64_t revision = store->index_buffer.indexed + 1;
@@ -62,7 +62,7 @@ int sr_index_buffer_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     }
     store->index_buffer.filling = sr_memtable_new(store->hash_key);
     store->index_buffer.rebuilt = store->durable.revision;
-    status = gather_events(store, &reader, err);
+    status = load_headers(store, &reader, err);
     mdb_cursor_close(reader.cursor);
     sr_event_reader_close(&reader);
     return status;
@@ -77,7 +77,7 @@ void sr_index_buffer_close(struct sr_index_buffer *index_buffer)
 
 /* ---- Gather ---- */
 
-static bool at_bound(const struct sr_store *store)
+static bool at_limit(const struct sr_store *store)
 {
     const struct sr_index_buffer *index_buffer = &store->index_buffer;
 
@@ -87,14 +87,14 @@ static bool at_bound(const struct sr_store *store)
 
 bool sr_index_buffer_is_full(const struct sr_store *store)
 {
-    return store->index_buffer.flushing != NULL && at_bound(store);
+    return store->index_buffer.flushing != NULL && at_limit(store);
 }
 
-bool sr_index_buffer_is_behind(const struct sr_store *store)
+bool sr_index_buffer_is_lagging(const struct sr_store *store)
 {
     const struct sr_index_buffer *index_buffer = &store->index_buffer;
 
-    return index_buffer->flushing != NULL && store->idx_leaves > SLICE_LEAVES &&
+    return index_buffer->flushing != NULL && store->idx_leaves > BATCH_LEAVES &&
            index_buffer->flushed < entries_of(index_buffer->filling) / 2 * 3;
 }
 
@@ -152,38 +152,38 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
 }
 
-/* How many entries of @flushing go with @beside, so that it is gone before `filling` is half full,
+/* How many entries of @flushing go with @memtable, so that it is gone before `filling` is half full,
  * by either of its bounds. */
-static size_t pace_of(const struct sr_memtable *flushing, const struct sr_memtable *beside)
+static size_t proportional_batch(const struct sr_memtable *flushing, const struct sr_memtable *memtable)
 {
     size_t by_bytes =
-        entries_of(flushing) * atomic_load(&beside->bytes) / SR_INDEX_BUFFER_VALUE_BYTES_MAX;
+        entries_of(flushing) * atomic_load(&memtable->bytes) / SR_INDEX_BUFFER_VALUE_BYTES_MAX;
 
-    return 2 * (entries_of(beside) > by_bytes ? entries_of(beside) : by_bytes);
+    return 2 * (entries_of(memtable) > by_bytes ? entries_of(memtable) : by_bytes);
 }
 
-/* How many entries to write in one slice, so that it changes about SLICE_LEAVES leaf pages. Each
+/* How many entries to write in one slice, so that it changes about BATCH_LEAVES leaf pages. Each
  * entry is assumed to change a page of its own until there are more entries than pages. A slice is
  * never more than a quarter of the buffer's bound. Beside new versions it only keeps pace: a few
  * puts do not wait for all that many left behind. */
-static size_t slice_entries(const struct sr_store *store, const struct sr_memtable *flushing,
-                            const struct sr_memtable *beside)
+static size_t batch_entries(const struct sr_store *store, const struct sr_memtable *flushing,
+                            const struct sr_memtable *memtable)
 {
     size_t leaves = store->idx_leaves;
     size_t entries = entries_of(flushing);
-    size_t slice = SLICE_LEAVES * (entries > leaves && leaves > 0 ? entries / leaves : 1);
-    size_t most = store->options.index_buffer_entries_max / 4 + 1;
+    size_t batch = BATCH_LEAVES * (entries > leaves && leaves > 0 ? entries / leaves : 1);
+    size_t max_entries = store->options.index_buffer_entries_max / 4 + 1;
 
-    if (beside != NULL && entries_of(beside) > 0 && pace_of(flushing, beside) < most) {
-        most = pace_of(flushing, beside);
+    if (memtable != NULL && entries_of(memtable) > 0 && proportional_batch(flushing, memtable) < max_entries) {
+        max_entries = proportional_batch(flushing, memtable);
     }
-    return slice < most ? slice : most;
+    return batch < max_entries ? batch : max_entries;
 }
 
 /* LMDB splits a page in the middle, so new names in ascending order would leave every page half
  * empty. Three of five go first, and the others then fill those pages to five sixths. */
-static int put_slice(struct sr_store *store, MDB_cursor *cursor, struct sr_index_buffer *after,
-                     size_t most, struct sr_err *err)
+static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index_buffer *after,
+                     size_t max_entries, struct sr_err *err)
 {
     const struct sr_memtable_entry *first = after->next;
     struct sr_buf scratch = {0};
@@ -194,7 +194,7 @@ static int put_slice(struct sr_store *store, MDB_cursor *cursor, struct sr_index
         struct sr_memtable_cursor later;
         sr_memtable_seek(&later, after->flushing, sr_memtable_key(first), true);
         after->next = first;
-        for (count = 0; status == SR_OK && count < most && after->next != NULL; count++) {
+        for (count = 0; status == SR_OK && count < max_entries && after->next != NULL; count++) {
             const struct sr_memtable_entry *entry = after->next;
             after->next = entry->older != NULL ? entry->older : sr_memtable_next(&later, INT64_MAX);
             sr_memtable_prefetch(after->next);
@@ -208,7 +208,7 @@ static int put_slice(struct sr_store *store, MDB_cursor *cursor, struct sr_index
     return status;
 }
 
-int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *beside,
+int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
                           struct sr_index_buffer *after, struct sr_err *err)
 {
     sr_check(after != &store->index_buffer); /* a copy: the transaction may fail */
@@ -222,7 +222,7 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_
     if (status != 0) {
         return sr_lmdb_failed(status, "write index", err);
     }
-    status = put_slice(store, cursor, after, slice_entries(store, after->flushing, beside), err);
+    status = put_batch(store, cursor, after, batch_entries(store, after->flushing, memtable), err);
     if (after->next == NULL) {
         after->indexed = after->flushing->state.revision;
     }
@@ -230,8 +230,8 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_
     return status;
 }
 
-struct sr_memtable *sr_index_buffer_turn(struct sr_store *store,
-                                         const struct sr_index_buffer *after, bool hurry)
+struct sr_memtable *sr_index_buffer_rotate(struct sr_store *store,
+                                         const struct sr_index_buffer *after, bool force)
 {
     struct sr_index_buffer *index_buffer = &store->index_buffer;
     struct sr_memtable *done = NULL;
@@ -244,7 +244,7 @@ struct sr_memtable *sr_index_buffer_turn(struct sr_store *store,
         done = index_buffer->flushing;
         index_buffer->flushing = NULL;
     }
-    if (index_buffer->flushing != NULL || (!hurry && !at_bound(store))) {
+    if (index_buffer->flushing != NULL || (!force && !at_limit(store))) {
         return done;
     }
     if (entries_of(index_buffer->filling) == 0) {

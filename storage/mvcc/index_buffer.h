@@ -42,21 +42,21 @@ void sr_index_buffer_close(struct sr_index_buffer *index_buffer);
 bool sr_index_buffer_is_full(const struct sr_store *store);
 /* Whether one slice with each memtable is too little, as in a large index. Then slices are written
  * between them, so that `flushing` is gone before `filling` is full. */
-bool sr_index_buffer_is_behind(const struct sr_store *store);
-/* Write a slice of `flushing` to the index. @beside is the memtable that @txn writes, or NULL.
+bool sr_index_buffer_is_lagging(const struct sr_store *store);
+/* Write a slice of `flushing` to the index. @memtable is the memtable that @txn writes, or NULL.
  * @after is a copy of store->index_buffer that is advanced; the store's own follows when the
- * transaction is committed (sr_index_buffer_turn). */
-int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *beside,
+ * transaction is committed (sr_index_buffer_rotate). */
+int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
                           struct sr_index_buffer *after, struct sr_err *err);
 /* How many entries are not yet in the index. */
 size_t sr_index_buffer_count(const struct sr_index_buffer *index_buffer);
 /* Collect the headers of @memtable, whose records have been committed. */
 void sr_index_buffer_fill(struct sr_store *store, const struct sr_memtable *memtable);
 /* Take over @after, as its transaction is committed. If `flushing` is written completely, let it
- * go. Then `filling` takes its place if it is full, or if @hurry is set. The caller holds the
+ * go. Then `filling` takes its place if it is full, or if @force is set. The caller holds the
  * mutex, and store->durable must be up to date. Returns the table that was let go, for
  * sr_memtable_unref. */
-struct sr_memtable *sr_index_buffer_turn(struct sr_store *store,
-                                         const struct sr_index_buffer *after, bool hurry);
+struct sr_memtable *sr_index_buffer_rotate(struct sr_store *store,
+                                         const struct sr_index_buffer *after, bool force);
 
 #endif

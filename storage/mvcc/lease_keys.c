@@ -24,7 +24,7 @@ static size_t pack_row(const struct sr_lmdb *lmdb, int64_t lease, struct sr_byte
     return ID_BYTES + sr_name_encrypt_links(lmdb->codec, name, links, out + ID_BYTES);
 }
 
-static bool is_of(const MDB_val *row, const uint8_t id[ID_BYTES])
+static bool has_lease_id(const MDB_val *row, const uint8_t id[ID_BYTES])
 {
     return row->mv_size > ID_BYTES && memcmp(row->mv_data, id, ID_BYTES) == 0;
 }
@@ -41,7 +41,7 @@ int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_
         MDB_val row = {sizeof(prefix), prefix};
         MDB_val value = {0};
         code = mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE);
-        if (code != 0 || !is_of(&row, prefix)) {
+        if (code != 0 || !has_lease_id(&row, prefix)) {
             break;
         }
         sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, row);
@@ -142,7 +142,7 @@ static int search_memory(struct sr_lease_search *search, struct sr_view *view, s
 }
 
 /* Look at one row. */
-static int take_row(struct sr_lease_search *search, struct sr_view *view, const MDB_val *row,
+static int visit_row(struct sr_lease_search *search, struct sr_view *view, const MDB_val *row,
                     const MDB_val *value, struct sr_err *err)
 {
     struct sr_bytes row_key = {row->mv_data, row->mv_size};
@@ -185,13 +185,13 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
         code = mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE);
     }
     size_t seen = 0;
-    for (; code == 0 && status == SR_OK && is_of(&row, start); seen++) {
+    for (; code == 0 && status == SR_OK && has_lease_id(&row, start); seen++) {
         if (seen >= max) {
             status = SR_AGAIN;
             break;
         }
         seen += value.mv_size / SR_LINK_BYTES;
-        status = take_row(search, view, &row, &value, err);
+        status = visit_row(search, view, &row, &value, err);
         if (status == SR_OK) {
             code = mdb_cursor_get(cursor, &row, &value, MDB_NEXT);
         }
@@ -204,14 +204,14 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
     return status;
 }
 
-int sr_lease_search_go_on(struct sr_lease_search *search, struct sr_view *view, size_t max,
+int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, size_t max,
                           struct sr_err *err)
 {
     if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);
     }
-    int status = search->began ? SR_OK : search_memory(search, view, err);
-    search->began = true;
+    int status = search->started ? SR_OK : search_memory(search, view, err);
+    search->started = true;
     if (status == SR_OK && view->has_leases) {
         sr_lmdb_enter(&view->store->lmdb);
         status = search_rows(search, view, max, err);

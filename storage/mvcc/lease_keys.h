@@ -21,7 +21,7 @@ struct sr_lease_names {
 struct sr_lease_search {
     int64_t lease;
     bool omits_hidden; /* may be set, too: omit the keys of hidden subjects (hidden.h) */
-    bool began;
+    bool started;
     uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX]; /* of the rows, encrypted */
     size_t last_size;
     struct sr_buf name;          /* of that row, decrypted */
@@ -30,7 +30,7 @@ struct sr_lease_search {
 /* Go on, and look at about @max more names. SR_AGAIN: call again, with another view. SR_OK: all are
  * found; then sort them with sr_lease_names_sort, as some may be there twice. Otherwise the store
  * has failed. */
-int sr_lease_search_go_on(struct sr_lease_search *search, struct sr_view *view, size_t max,
+int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, size_t max,
                           struct sr_err *err);
 void sr_lease_search_close(struct sr_lease_search *search);
 

@@ -15,11 +15,11 @@
 
 #define NUMBER_BYTES 8
 /* Leases that are loaded at a time. */
-#define SLICE 4096
+#define BATCH_LEASES 4096
 
 /* ---- Apply thread ---- */
 
-static void note_change(struct sr_memtable *active, const struct sr_lease *lease, bool revoked)
+static void queue_change(struct sr_memtable *active, const struct sr_lease *lease, bool revoked)
 {
     struct sr_lease_change *change = sr_zalloc(sizeof(*change));
     change->lease = *lease;
@@ -42,7 +42,7 @@ void sr_lease_add(struct sr_store *store, const struct sr_lease *lease)
     }
     *granted = added.number > *granted ? added.number : *granted;
     sr_leases_put(store->leases, &added);
-    note_change(store->active, &added, false);
+    queue_change(store->active, &added, false);
 }
 
 void sr_lease_remove(struct sr_store *store, int64_t id)
@@ -50,7 +50,7 @@ void sr_lease_remove(struct sr_store *store, int64_t id)
     struct sr_lease lease = {0};
     sr_check(sr_lease_find(store, id, &lease));
     sr_leases_drop(store->leases, id);
-    note_change(store->active, &lease, true);
+    queue_change(store->active, &lease, true);
 }
 
 void sr_lease_changes_free(struct sr_lease_change *list)
@@ -151,7 +151,7 @@ int sr_leases_read_since(struct sr_decryptor *decryptor, MDB_txn *txn, int64_t s
 }
 
 /* Take the leases in @found into memory. */
-static int take_all(struct sr_store *store, const struct sr_buf *found, struct sr_err *err)
+static int insert_all(struct sr_store *store, const struct sr_buf *found, struct sr_err *err)
 {
     for (size_t at = 0; at < found->size; at += sizeof(struct sr_lease)) {
         struct sr_lease lease;
@@ -177,11 +177,11 @@ int sr_leases_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
     int status = SR_OK;
     do {
         sr_buf_clear(&found);
-        status = sr_leases_read(&store->decryptor, txn, &after, SLICE, &found, err);
+        status = sr_leases_read(&store->decryptor, txn, &after, BATCH_LEASES, &found, err);
         if (status == SR_OK) {
-            status = take_all(store, &found, err);
+            status = insert_all(store, &found, err);
         }
-    } while (status == SR_OK && found.size == SLICE * sizeof(struct sr_lease));
+    } while (status == SR_OK && found.size == BATCH_LEASES * sizeof(struct sr_lease));
     sr_buf_close(&found);
     return status;
 }
@@ -189,7 +189,7 @@ int sr_leases_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 /* ---- Writing ---- */
 
 /* The first lease needs its tables. Until the transaction has committed, only it may use them. */
-static int begin_tables(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+static int create_tables(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
     if (atomic_load(&store->lmdb.has_leases)) {
         return SR_OK;
@@ -240,7 +240,7 @@ int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtab
         return SR_OK; /* and so no key can be under one */
     }
     struct sr_buf encrypted = {0};
-    int status = begin_tables(store, txn, err);
+    int status = create_tables(store, txn, err);
     for (const struct sr_lease_change *change = memtable->leases; change != NULL && status == SR_OK;
          change = change->next) {
         status = write_change(store, txn, change, &encrypted, err);

@@ -131,9 +131,9 @@ static void slot_publish(struct sr_memtable_index *index, struct sr_memtable_slo
     atomic_store_explicit(head, bucket, memory_order_release);
 }
 
-static void expect(const struct sr_memtable_index *index, const uint32_t *hashes, size_t count)
+static void prefetch_slots(const struct sr_memtable_index *index, const uint32_t *hashes, size_t count)
 {
-    const struct sr_memtable_slot *slots[SR_EXPECTED_MAX];
+    const struct sr_memtable_slot *slots[SR_PREFETCH_KEYS_MAX];
     size_t found = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -154,7 +154,7 @@ static void expect(const struct sr_memtable_index *index, const uint32_t *hashes
 
 /* Two jumps of the same length and one step make a longer jump. So any version is reached in
  * logarithmic time (Myers, An applicative random-access stack, 1983). */
-static void follow(struct sr_memtable_entry *entry, const struct sr_memtable_entry *older)
+static void link_older(struct sr_memtable_entry *entry, const struct sr_memtable_entry *older)
 {
     /* A revision changes a key only once. The index in LMDB depends on that. */
     sr_check(older->version.mod_revision < entry->version.mod_revision);
@@ -191,7 +191,7 @@ static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entr
     if (is_new) {
         slot = slot_new(index, key, hash);
     } else {
-        follow(entry, atomic_load_explicit(&slot->newest, memory_order_relaxed));
+        link_older(entry, atomic_load_explicit(&slot->newest, memory_order_relaxed));
     }
     entry->key = slot->bytes;
     entry->key_size = slot->size;
@@ -254,12 +254,12 @@ void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memta
     sr_check(memtable != from);
     while (next != NULL) {
         const struct sr_memtable_entry *entry = next;
-        uint32_t hashes[SR_EXPECTED_MAX];
+        uint32_t hashes[SR_PREFETCH_KEYS_MAX];
         size_t count = 0;
-        for (; next != NULL && count < SR_EXPECTED_MAX; next = sr_memtable_log_next(next)) {
+        for (; next != NULL && count < SR_PREFETCH_KEYS_MAX; next = sr_memtable_log_next(next)) {
             hashes[count++] = slot_of(next)->hash;
         }
-        expect(memtable->index, hashes, count);
+        prefetch_slots(memtable->index, hashes, count);
         for (size_t i = 0; i < count; i++, entry = sr_memtable_log_next(entry)) {
             add_header(memtable, sr_memtable_key(entry), hashes[i], &entry->version);
         }
@@ -303,18 +303,18 @@ const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tabl
     return entry;
 }
 
-void sr_memtables_expect(struct sr_memtable *const *tables, size_t count,
+void sr_memtables_prefetch_keys(struct sr_memtable *const *tables, size_t count,
                          const struct sr_bytes *keys, size_t key_count)
 {
-    uint32_t hashes[SR_EXPECTED_MAX];
+    uint32_t hashes[SR_PREFETCH_KEYS_MAX];
 
-    sr_check(key_count <= SR_EXPECTED_MAX && tables[0] != NULL);
+    sr_check(key_count <= SR_PREFETCH_KEYS_MAX && tables[0] != NULL);
     for (size_t i = 0; i < key_count; i++) {
         hashes[i] = hash_of(tables[0], keys[i]);
     }
     for (size_t i = 0; i < count; i++) {
         if (has_entries(tables[i])) {
-            expect(tables[i]->index, hashes, key_count);
+            prefetch_slots(tables[i]->index, hashes, key_count);
         }
     }
 }

@@ -37,7 +37,7 @@ struct sr_state {
     uint64_t leases_granted; /* ever: the number of the last lease; 0: there was none */
 };
 
-struct sr_remembered;   /* storage/mvcc/request_ids.h */
+struct sr_dedup_entry;   /* storage/mvcc/request_ids.h */
 struct sr_lease_change; /* storage/mvcc/lease_table.h */
 struct sr_memtable_index;
 struct sr_memtable_slot;
@@ -53,9 +53,9 @@ struct sr_memtable {
     /* The request ids to store with this table, oldest first. They belong to the apply thread until
      * the freeze, then to the flush thread. That one passes the list to sr_requests_write and then
      * to sr_requests_release. */
-    struct sr_remembered *remembered; /* oldest first */
-    struct sr_remembered *remembered_last;
-    size_t remembered_bytes; /* counted towards memtable_bytes_max */
+    struct sr_dedup_entry *dedup; /* oldest first */
+    struct sr_dedup_entry *dedup_last;
+    size_t dedup_bytes; /* counted towards memtable_bytes_max */
 
     /* The changes of leases, oldest first. They belong to the same two threads, one after the
      * other. */
@@ -124,9 +124,9 @@ const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtab
  */
 const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tables, size_t count,
                                                  struct sr_bytes key, int64_t revision);
-/* Bring into the processor's cache what sr_memtables_get will read for @keys, SR_EXPECTED_MAX at
+/* Bring into the processor's cache what sr_memtables_get will read for @keys, SR_PREFETCH_KEYS_MAX at
  * most. Together they wait for memory about as long as one does. */
-void sr_memtables_expect(struct sr_memtable *const *tables, size_t count,
+void sr_memtables_prefetch_keys(struct sr_memtable *const *tables, size_t count,
                          const struct sr_bytes *keys, size_t key_count);
 /* Put @cursor before the first key at or after @key. With @above, the key must be greater. */
 void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtable *memtable,

@@ -38,7 +38,7 @@ static struct sr_plain_block *block_new(size_t size, bool first)
 void *sr_plain_alloc(struct sr_plain_arena *arena, size_t size)
 {
     struct sr_plain_block *block = arena->blocks;
-    void *piece;
+    void *chunk;
 
     size = (size + 7) & ~(size_t)7;
     if (block == NULL || size > block->size - arena->used) {
@@ -51,9 +51,9 @@ void *sr_plain_alloc(struct sr_plain_arena *arena, size_t size)
         arena->blocks = block;
         arena->used = sizeof(*block);
     }
-    piece = (char *)block + arena->used;
+    chunk = (char *)block + arena->used;
     arena->used += size;
-    return piece;
+    return chunk;
 }
 
 void sr_plain_close(struct sr_plain_arena *arena)

@@ -35,7 +35,7 @@ struct sr_memtable_index {
     _Atomic uint64_t *buckets;
     struct sr_memtable_entry *log_last;
     size_t log_size;
-    _Atomic(const struct mark *) newest_mark; /* the oldest one is at the first entry */
+    _Atomic(const struct sample *) newest_sample; /* the oldest one is at the first entry */
     pthread_mutex_t tree_mutex;               /* held for one way from the root to a leaf */
     struct sr_memtable_node *root;            /* NULL: the table is empty */
 };

@@ -9,21 +9,21 @@
 #include "storage/mvcc/memtable_impl.h"
 
 /* Every so many entries, a mark helps readers to find their place in the log. */
-#define MARK_ENTRIES 16
+#define SAMPLE_INTERVAL 16
 
 /* A place in the log. */
-struct mark {
-    const struct mark *previous;
+struct sample {
+    const struct sample *previous;
     struct sr_memtable_entry *entry;
 };
 
-static void mark_log(struct sr_memtable_index *index, struct sr_memtable_entry *entry)
+static void add_sample(struct sr_memtable_index *index, struct sr_memtable_entry *entry)
 {
-    struct mark *mark = sr_plain_alloc(&index->arena, sizeof(*mark));
+    struct sample *sample = sr_plain_alloc(&index->arena, sizeof(*sample));
 
-    mark->previous = atomic_load_explicit(&index->newest_mark, memory_order_relaxed);
-    mark->entry = entry;
-    atomic_store_explicit(&index->newest_mark, mark, memory_order_release);
+    sample->previous = atomic_load_explicit(&index->newest_sample, memory_order_relaxed);
+    sample->entry = entry;
+    atomic_store_explicit(&index->newest_sample, sample, memory_order_release);
 }
 
 /* Whether @entry comes before (@revision, @sub). */
@@ -44,25 +44,25 @@ void sr_memtable_log_append(struct sr_memtable_index *index, struct sr_memtable_
         atomic_store_explicit(&last->log_next, entry, memory_order_release);
     }
     index->log_last = entry;
-    if (index->log_size++ % MARK_ENTRIES == 0) {
-        mark_log(index, entry);
+    if (index->log_size++ % SAMPLE_INTERVAL == 0) {
+        add_sample(index, entry);
     }
 }
 
 const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtable,
                                                 int64_t revision, uint32_t sub)
 {
-    const struct mark *mark =
-        atomic_load_explicit(&memtable->index->newest_mark, memory_order_acquire);
+    const struct sample *sample =
+        atomic_load_explicit(&memtable->index->newest_sample, memory_order_acquire);
     const struct sr_memtable_entry *entry;
 
-    if (mark == NULL) {
+    if (sample == NULL) {
         return NULL;
     }
-    while (mark->previous != NULL && !is_before(mark->entry, revision, sub)) {
-        mark = mark->previous;
+    while (sample->previous != NULL && !is_before(sample->entry, revision, sub)) {
+        sample = sample->previous;
     }
-    for (entry = mark->entry; entry != NULL && is_before(entry, revision, sub);) {
+    for (entry = sample->entry; entry != NULL && is_before(entry, revision, sub);) {
         entry = sr_memtable_log_next(entry);
     }
     return entry;

@@ -92,15 +92,15 @@ static void insert(struct sr_memtable_node *node, const struct sr_memtable_slot 
                    struct sr_memtable_node *child)
 {
     size_t at = rank_of(node, sr_memtable_slot_key(slot), false);
-    size_t behind = node->count++ - at;
+    size_t tail_count = node->count++ - at;
 
     sr_check(node->count <= FANOUT && node->is_leaf == (child == NULL));
-    memmove(&node->heads[at + 1], &node->heads[at], behind * sizeof(uint64_t));
-    memmove(&node->keys[at + 1], &node->keys[at], behind * sizeof(void *));
+    memmove(&node->heads[at + 1], &node->heads[at], tail_count * sizeof(uint64_t));
+    memmove(&node->keys[at + 1], &node->keys[at], tail_count * sizeof(void *));
     node->heads[at] = head_of(sr_memtable_slot_key(slot), node->shared);
     node->keys[at] = slot;
     if (child != NULL) {
-        memmove(&node->children[at + 1], &node->children[at], behind * sizeof(void *));
+        memmove(&node->children[at + 1], &node->children[at], tail_count * sizeof(void *));
         node->children[at] = child;
     }
 }

@@ -72,7 +72,7 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
                  struct sr_err *err);
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan
  * after sr_scan_position. */
-int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
+int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
                   struct sr_version *ret_version, struct sr_err *err);
 /* The last name that the scan has looked at; empty if there is none yet. Valid until the next
  * call. */
@@ -86,11 +86,11 @@ void sr_scan_close(struct sr_scan *scan); /* before its view; NULL is fine */
  * read the newest versions. */
 struct sr_view *sr_writer_view(struct sr_store *store);
 
-#define SR_EXPECTED_MAX 16
-/* A hint: these keys, SR_EXPECTED_MAX at most, are about to be looked up. */
-void sr_writer_expect(struct sr_store *store, const struct sr_bytes *keys, size_t count);
+#define SR_PREFETCH_KEYS_MAX 16
+/* A hint: these keys, SR_PREFETCH_KEYS_MAX at most, are about to be looked up. */
+void sr_writer_prefetch(struct sr_store *store, const struct sr_bytes *keys, size_t count);
 /* A hint: @key will be looked up in a later batch. The caller ends the writer's view. */
-void sr_writer_look_up(struct sr_store *store, struct sr_bytes key);
+void sr_writer_prefetch_lookup(struct sr_store *store, struct sr_bytes key);
 
 /* Add a version to the active memtable. Other threads see it only once its revision is published.
  * Key and value are copied. */

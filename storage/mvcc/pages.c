@@ -29,7 +29,7 @@ struct tables {
     bool quick; /* of the tables that grow with the data, check the first leaf only */
 };
 
-static int stop_at_once(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+static int stop_immediately(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     (void)arg;
     (void)key;
@@ -56,7 +56,7 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
     struct tables *tables = arg;
     static const struct sr_pages_visitor ordered = {.compare = sr_page_compare_bytes};
     static const struct sr_pages_visitor in_any_order = {0};
-    static const struct sr_pages_visitor first_leaf = {.entry = stop_at_once};
+    static const struct sr_pages_visitor first_leaf = {.entry = stop_immediately};
     const char *name = tables->wanted != NULL ? tables->wanted : tables->unordered;
     bool same = sr_bytes_equal(key, sr_bytes_of(name));
     struct sr_page_tree tree;
@@ -124,7 +124,7 @@ static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, str
         if (page >= above) {
             return sr_err_set(err, SR_CORRUPT, "pages are not in order");
         }
-        int status = sr_page_take(file, page, err);
+        int status = sr_page_mark_used(file, page, err);
         if (status != SR_OK) {
             return status;
         }

@@ -88,12 +88,12 @@ int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr
 bool sr_page_file_end_is_marked(const struct sr_page_file *file);
 void sr_page_tree_read(const uint8_t bytes[TREE_BYTES], struct sr_page_tree *ret);
 /* Mark @page as used. SR_CORRUPT when it is not in the file, or is used already. */
-int sr_page_take(struct sr_page_file *file, uint64_t page, struct sr_err *err);
+int sr_page_mark_used(struct sr_page_file *file, uint64_t page, struct sr_err *err);
 /* Mark @page as used and read it to @out (page_size bytes). */
 int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct sr_err *err);
 /* Read a value of @size bytes from the overflow pages that start at @page, and append it to @out.
  * They are marked as used. @ret_pages is their number. */
-int sr_page_read_big(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
+int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
                      uint64_t *ret_pages, struct sr_err *err);
 
 /* ---- pages.c ---- */

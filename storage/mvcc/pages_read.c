@@ -220,7 +220,7 @@ bool sr_page_file_end_is_marked(const struct sr_page_file *file)
     return true;
 }
 
-static void note_if_cold(struct sr_page_file *file, uint64_t page)
+static void record_if_uncached(struct sr_page_file *file, uint64_t page)
 {
     unsigned char cached = 1;
 
@@ -230,7 +230,7 @@ static void note_if_cold(struct sr_page_file *file, uint64_t page)
     }
 }
 
-int sr_page_take(struct sr_page_file *file, uint64_t page, struct sr_err *err)
+int sr_page_mark_used(struct sr_page_file *file, uint64_t page, struct sr_err *err)
 {
     if (page < METAS || page > file->last_page) {
         return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " of %" PRIu64, page, file->last_page);
@@ -244,10 +244,10 @@ int sr_page_take(struct sr_page_file *file, uint64_t page, struct sr_err *err)
 
 int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct sr_err *err)
 {
-    int status = sr_page_take(file, page, err);
+    int status = sr_page_mark_used(file, page, err);
 
     if (status == SR_OK) {
-        note_if_cold(file, page);
+        record_if_uncached(file, page);
         file->read_bytes += file->page_size;
         status = read_at(file, page * file->page_size, out, file->page_size, err);
     }
@@ -258,13 +258,13 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
     return status;
 }
 
-int sr_page_read_big(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
+int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
                      uint64_t *ret_pages, struct sr_err *err)
 {
     uint8_t header[PAGE_HEADER];
     uint64_t least = (PAGE_HEADER + (uint64_t)size + file->page_size - 1) / file->page_size;
     uint64_t pages;
-    int status = sr_page_take(file, page, err);
+    int status = sr_page_mark_used(file, page, err);
 
     if (status == SR_OK) {
         status = read_at(file, page * file->page_size, header, sizeof(header), err);
@@ -281,7 +281,7 @@ int sr_page_read_big(struct sr_page_file *file, uint64_t page, size_t size, stru
         return sr_err_set(err, SR_CORRUPT, "the large value of page %" PRIu64 " is cut off", page);
     }
     for (uint64_t i = 1; status == SR_OK && i < pages; i++) {
-        status = sr_page_take(file, page + i, err);
+        status = sr_page_mark_used(file, page + i, err);
     }
     if (status == SR_OK) {
         status = read_at(file, page * file->page_size + PAGE_HEADER, sr_buf_extend(out, size), size,

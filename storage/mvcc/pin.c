@@ -67,7 +67,7 @@ bool sr_pin_is_expired(struct sr_store *store, const struct sr_pin *pin)
 }
 
 /* Under the mutex. */
-static bool is_any_left(struct sr_store *store, uint64_t now_ns)
+static bool has_unexpired_pin(struct sr_store *store, uint64_t now_ns)
 {
     bool any = false;
 
@@ -81,13 +81,13 @@ static bool is_any_left(struct sr_store *store, uint64_t now_ns)
     return any;
 }
 
-bool sr_pin_is_any(struct sr_store *store)
+bool sr_pin_any_held(struct sr_store *store)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
     bool any;
 
     pthread_mutex_lock(&store->mutex);
-    any = is_any_left(store, now_ns);
+    any = has_unexpired_pin(store, now_ns);
     pthread_mutex_unlock(&store->mutex);
     return any;
 }
@@ -99,7 +99,7 @@ bool sr_pin_remove_begin(struct sr_store *store)
 
     pthread_mutex_lock(&store->mutex);
     sr_check(!store->removing);
-    removing = !is_any_left(store, now_ns);
+    removing = !has_unexpired_pin(store, now_ns);
     store->removing = removing;
     pthread_mutex_unlock(&store->mutex);
     return removing;

@@ -9,7 +9,7 @@
 
 #define GAP_PAGES   32
 #define RUN_MIN     4
-#define PIECE_PAGES 32 /* the kernel may cut longer advice short */
+#define CHUNK_PAGES 32 /* the kernel may cut longer advice short */
 #define AHEAD_MAX   512
 #define LINE_BYTES  64
 
@@ -21,7 +21,7 @@ void sr_prefetch_page(const uint8_t *page)
     }
 }
 
-bool sr_read_ahead_runs(const struct sr_read_ahead *ahead)
+bool sr_read_ahead_is_sequential(const struct sr_read_ahead *ahead)
 {
     return ahead->run >= RUN_MIN;
 }
@@ -31,7 +31,7 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     uintptr_t page = (uintptr_t)at / page_bytes;
     uint8_t *begin = (uint8_t *)at - (uintptr_t)at % page_bytes;
 
-    if (ahead->is_off) {
+    if (ahead->is_disabled) {
         return;
     }
     if (page + GAP_PAGES < ahead->page || page > ahead->page + GAP_PAGES) {
@@ -47,9 +47,9 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     __builtin_prefetch(begin + page_bytes); /* the translation of its address takes longest */
     sr_prefetch_page(begin);
     uintptr_t until = page + (4 * ahead->run < AHEAD_MAX ? 4 * ahead->run : AHEAD_MAX);
-    for (ahead->asked = ahead->asked > page ? ahead->asked : page; ahead->asked < until;
-         ahead->asked += PIECE_PAGES) {
-        (void)madvise(begin + (ahead->asked - page) * page_bytes, PIECE_PAGES * page_bytes,
+    for (ahead->requested = ahead->requested > page ? ahead->requested : page; ahead->requested < until;
+         ahead->requested += CHUNK_PAGES) {
+        (void)madvise(begin + (ahead->requested - page) * page_bytes, CHUNK_PAGES * page_bytes,
                       MADV_WILLNEED);
     }
 }

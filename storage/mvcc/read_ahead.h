@@ -16,9 +16,9 @@ void sr_prefetch_page(const uint8_t *page);
 
 /* Follows one reader. It begins as zeros. Pages are addresses divided by their size. */
 struct sr_read_ahead {
-    bool is_off;     /* the reader looks after the cache itself */
+    bool is_disabled;     /* the reader looks after the cache itself */
     uintptr_t page;  /* the furthest of the run */
-    uintptr_t asked; /* pages before this one were asked for */
+    uintptr_t requested; /* pages before this one were asked for */
     size_t run;      /* pages in a row that were close behind each other */
 };
 
@@ -26,7 +26,7 @@ struct sr_read_ahead {
  * comes next: the more, the longer it has done so. */
 void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes);
 /* Whether it does go in order. */
-bool sr_read_ahead_runs(const struct sr_read_ahead *ahead);
+bool sr_read_ahead_is_sequential(const struct sr_read_ahead *ahead);
 
 /* A file of @file_bytes is mapped, with @map_bytes, around @inside: something in one of its pages.
  * While the file is small beside @memory_bytes, a missing page brings its neighbours along.

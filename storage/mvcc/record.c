@@ -173,15 +173,15 @@ int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct
     size_t size = 0;
 
     sr_buf_clear(links);
-    for (size_t piece = 0; piece == 0 || links->size < size; piece++) {
+    for (size_t chunk = 0; chunk == 0 || links->size < size; chunk++) {
         MDB_val data;
         struct sr_bytes name;
-        int status = sr_record_find_piece(cursor, version, piece, &data, err);
+        int status = sr_record_find_chunk(cursor, version, chunk, &data, err);
         if (status != SR_OK) {
             return status;
         }
         struct sr_reader reader = sr_reader_of(data.mv_data, data.mv_size);
-        size = piece == 0 ? read_head(&reader, &name) : size;
+        size = chunk == 0 ? read_head(&reader, &name) : size;
         if (reader.failed || data.mv_size == 0) {
             return invalid_record(version->mod_revision, err);
         }
@@ -244,57 +244,57 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
                           1);
 }
 
-int sr_record_find_piece(MDB_cursor *cursor, const struct sr_version *version, size_t piece,
+int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
                          MDB_val *ret, struct sr_err *err)
 {
     uint8_t bytes[SR_LOG_KEY_BYTES];
     MDB_val key = {sizeof(bytes), bytes};
 
-    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)piece);
+    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)chunk);
     int status = mdb_cursor_get(cursor, &key, ret, MDB_SET_KEY);
     if (status == MDB_NOTFOUND) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld: piece %zu of its record is missing",
-                          (long long)version->mod_revision, piece);
+                          (long long)version->mod_revision, chunk);
     }
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "read log", err);
 }
 
 /* Whether that piece is the entry after @cursor, as it is for keys that were written in order. */
-static bool is_next(MDB_cursor *cursor, const struct sr_version *version, size_t piece,
+static bool is_next(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
                     MDB_val *ret)
 {
     uint8_t bytes[SR_LOG_KEY_BYTES];
     MDB_val key;
 
-    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)piece);
+    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)chunk);
     return mdb_cursor_get(cursor, &key, ret, MDB_NEXT) == 0 && key.mv_size == sizeof(bytes) &&
            memcmp(key.mv_data, bytes, sizeof(bytes)) == 0;
 }
 
 /* Join the pieces of a record. A single piece is used in place. */
-static int join_pieces(struct sr_decryptor *decryptor, MDB_cursor *cursor,
+static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
                        size_t encrypted_name_size, const struct sr_version *version,
                        struct sr_buf *scratch, MDB_val *ret, struct sr_err *err)
 {
     size_t size = 0;
 
     sr_buf_clear(scratch);
-    for (size_t piece = 0; piece == 0 || scratch->size < size; piece++) {
-        bool may_be_next = piece > 0 || sr_read_ahead_runs(&decryptor->log_ahead);
-        int status = may_be_next && is_next(cursor, version, piece, ret)
+    for (size_t chunk = 0; chunk == 0 || scratch->size < size; chunk++) {
+        bool may_be_next = chunk > 0 || sr_read_ahead_is_sequential(&decryptor->log_ahead);
+        int status = may_be_next && is_next(cursor, version, chunk, ret)
                          ? SR_OK
-                         : sr_record_find_piece(cursor, version, piece, ret, err);
+                         : sr_record_find_chunk(cursor, version, chunk, ret, err);
         if (status != SR_OK) {
             return status;
         }
         sr_read_ahead(&decryptor->log_ahead, ret->mv_data, decryptor->lmdb->page_bytes);
-        size = piece == 0 ? sr_record_bytes(ret, encrypted_name_size, version) : size;
+        size = chunk == 0 ? sr_record_bytes(ret, encrypted_name_size, version) : size;
         size_t left = size - scratch->size;
         size_t want = left < SR_RECORD_CHUNK_BYTES ? left : SR_RECORD_CHUNK_BYTES;
         if (ret->mv_size != want) {
             return sr_err_set(err, SR_CORRUPT,
                               "revision %lld: piece %zu of its record has %zu bytes, not %zu",
-                              (long long)version->mod_revision, piece, ret->mv_size, want);
+                              (long long)version->mod_revision, chunk, ret->mv_size, want);
         }
         if (want == size) {
             return SR_OK;
@@ -320,7 +320,7 @@ int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     struct sr_record record = {0};
     MDB_val stored;
     int status =
-        join_pieces(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err);
+        join_chunks(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err);
 
     if (status == SR_OK) {
         status = sr_record_split(&stored, revision, &record, err);

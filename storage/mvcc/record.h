@@ -67,11 +67,11 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
                      struct sr_err *err);
 
 static inline void sr_log_key_pack(uint8_t out[SR_LOG_KEY_BYTES], int64_t revision, uint32_t sub,
-                                   uint16_t piece)
+                                   uint16_t chunk)
 {
     sr_put_u64(out, (uint64_t)revision);
     sr_put_u32(out + 8, sub);
-    sr_put_u16(out + 12, piece);
+    sr_put_u16(out + 12, chunk);
 }
 
 /* Flush thread: set @out to the sealed header of @version. */
@@ -116,7 +116,7 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
                        const struct sr_version *version);
 /* Move @cursor, on the log table, to a piece of the record of @version. SR_CORRUPT: it is missing.
  */
-int sr_record_find_piece(MDB_cursor *cursor, const struct sr_version *version, size_t piece,
+int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
                          MDB_val *ret, struct sr_err *err);
 /* Read the record of @version through @cursor, on the log table, and append its value to @value.
  * @scratch is used to join the pieces. */

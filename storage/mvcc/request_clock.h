@@ -21,29 +21,29 @@
 
 /* How long ids are remembered at least. The promise is ten minutes; the rest allows for jumping
  * clocks. */
-#define SR_REQUESTS_KEPT_MS ((uint64_t)12 * 60 * 1000)
+#define SR_REQUEST_RETENTION_MS ((uint64_t)12 * 60 * 1000)
 /* One mark for each half minute of that time, and a few more. */
-#define SR_REQUEST_MARKS_MAX 32
+#define SR_REQUEST_SAMPLES_MAX 32
 
 struct sr_request_clock {
-    bool runs;          /* from feature level 4 on; before, the last ids are kept, by number */
+    bool is_running;          /* from feature level 4 on; before, the last ids are kept, by number */
     uint64_t now_ms;    /* how far the clock has run */
     uint64_t latest_ms; /* the latest date of a command */
     uint32_t earlier;   /* commands in a row whose dates are much earlier */
-    uint32_t mark_count;
+    uint32_t sample_count;
     uint64_t first; /* number of the oldest id that is remembered */
     struct {
         uint64_t at_ms;
         uint64_t number; /* ids before it are at least as old as the mark */
-    } marks[SR_REQUEST_MARKS_MAX];
+    } samples[SR_REQUEST_SAMPLES_MAX];
 };
 
-/* Advance the clock for a command of @date_ms. @next is the number that the next id gets. If the
+/* Advance the clock for a command of @wall_ms. @next is the number that the next id gets. If the
  * clock does not run yet, it starts here with @first as the oldest id. */
-void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t date_ms, uint64_t first,
+void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uint64_t first,
                            uint64_t next);
 
-#define SR_REQUEST_CLOCK_BYTES (8 + 8 + 4 + 4 + 8 + SR_REQUEST_MARKS_MAX * 16)
+#define SR_REQUEST_CLOCK_BYTES (8 + 8 + 4 + 4 + 8 + SR_REQUEST_SAMPLES_MAX * 16)
 /* Pack a clock that runs. */
 void sr_request_clock_pack(const struct sr_request_clock *clock,
                            uint8_t out[SR_REQUEST_CLOCK_BYTES]);

@@ -18,31 +18,31 @@
 #define REMOVED_MAX 100000
 
 /* The most that may be remembered at the current feature level. */
-static size_t most_of(const struct sr_store *store)
+static size_t capacity_of(const struct sr_store *store)
 {
-    return store->apply.requests.runs ? store->options.timed_requests_max
-                                      : SR_REMEMBERED_REQUESTS_MAX;
+    return store->apply.requests.is_running ? store->options.timed_requests_max
+                                      : SR_DEDUP_ENTRIES_MAX;
 }
 
-void sr_requests_tick(struct sr_store *store, uint64_t date_ms)
+void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
 {
     struct sr_requests *requests = store->requests;
     struct sr_request_clock *clock = &store->apply.requests;
-    sr_request_clock_tick(clock, date_ms, requests->first, requests->next);
+    sr_request_clock_tick(clock, wall_ms, requests->first, requests->next);
     while (requests->first < clock->first) {
-        sr_request_ring_forget(requests);
+        sr_request_ring_evict(requests);
     }
 }
 
 bool sr_requests_are_full(const struct sr_store *store)
 {
-    return store->apply.requests.runs &&
+    return store->apply.requests.is_running &&
            sr_requests_count(store) >= store->options.timed_requests_max;
 }
 
-void sr_requests_begin(struct sr_store *store)
+void sr_requests_start(struct sr_store *store)
 {
-    sr_request_ring_begin(store->requests, store->apply.requests.first);
+    sr_request_ring_start(store->requests, store->apply.requests.first);
 }
 
 int sr_request_name(const Strongroom__Command *command, const char *user,
@@ -67,7 +67,7 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
     return SR_OK;
 }
 
-static void copy_result(const struct sr_remembered *item, uint64_t digest, struct sr_outcome *ret)
+static void copy_result(const struct sr_dedup_entry *item, uint64_t digest, struct sr_outcome *ret)
 {
     if (item->digest != digest) {
         ret->error = SR_API_REQUEST_ID_REUSED;
@@ -87,7 +87,7 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
     MDB_txn *txn = NULL;
     struct sr_decryptor decryptor;
     sr_decryptor_init(&decryptor, &store->lmdb);
-    struct sr_remembered *item = NULL;
+    struct sr_dedup_entry *item = NULL;
     uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
     sr_put_u64(key_bytes, number);
     MDB_val key = {sizeof(key_bytes), key_bytes};
@@ -127,31 +127,31 @@ int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
 {
     struct sr_requests *requests = store->requests;
     sr_request_ring_drop_durable(requests);
-    const struct sr_remembered *fresh = NULL;
+    const struct sr_dedup_entry *unflushed = NULL;
     uint64_t number = 0;
-    if (!sr_request_ring_find(requests, name, &number, &fresh)) {
+    if (!sr_request_ring_find(requests, name, &number, &unflushed)) {
         return SR_NOT_FOUND;
     }
-    if (fresh != NULL) {
-        copy_result(fresh, digest, ret);
+    if (unflushed != NULL) {
+        copy_result(unflushed, digest, ret);
         return SR_OK;
     }
     return find_on_disk(store, number, name, digest, ret, err);
 }
 
 /* On its way to disk with @active. */
-static void add_to_table(struct sr_memtable *active, struct sr_remembered *item)
+static void add_to_table(struct sr_memtable *active, struct sr_dedup_entry *item)
 {
-    if (active->remembered_last == NULL) {
-        active->remembered = item;
+    if (active->dedup_last == NULL) {
+        active->dedup = item;
     } else {
-        active->remembered_last->next = item;
+        active->dedup_last->next = item;
     }
-    active->remembered_last = item;
-    active->remembered_bytes += sizeof(*item) + item->size;
+    active->dedup_last = item;
+    active->dedup_bytes += sizeof(*item) + item->size;
 }
 
-void sr_requests_remember(struct sr_store *store, const struct sr_request_name *name,
+void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
                           uint64_t digest, const struct sr_outcome *outcome, bool without_body)
 {
     struct sr_requests *requests = store->requests;
@@ -159,8 +159,8 @@ void sr_requests_remember(struct sr_store *store, const struct sr_request_name *
         without_body = true;
     }
     size_t size = without_body ? 0 : outcome->body.size;
-    struct sr_remembered *item = sr_alloc(sizeof(*item) + size);
-    *item = (struct sr_remembered){.number = requests->next,
+    struct sr_dedup_entry *item = sr_alloc(sizeof(*item) + size);
+    *item = (struct sr_dedup_entry){.number = requests->next,
                                    .name = *name,
                                    .digest = digest,
                                    .error = outcome->error,
@@ -173,42 +173,42 @@ void sr_requests_remember(struct sr_store *store, const struct sr_request_name *
         memcpy(item->body, outcome->body.data, size);
     }
     sr_request_ring_drop_durable(requests);
-    sr_request_ring_add(requests, most_of(store), name, item);
+    sr_request_ring_add(requests, capacity_of(store), name, item);
     add_to_table(store->active, item);
 }
 
-int sr_requests_import(struct sr_store *store, const struct sr_remembered *from, struct sr_err *err)
+int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from, struct sr_err *err)
 {
     struct sr_requests *requests = store->requests;
-    if (requests->next == requests->first && !store->apply.requests.runs) {
-        sr_request_ring_begin(requests, from->number);
+    if (requests->next == requests->first && !store->apply.requests.is_running) {
+        sr_request_ring_start(requests, from->number);
     }
     if (from->number != requests->next || sr_request_ring_has(requests, &from->name)) {
         return sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
                           (unsigned long long)from->number);
     }
-    struct sr_remembered *item = sr_memdup(from, sizeof(*from) + from->size);
+    struct sr_dedup_entry *item = sr_memdup(from, sizeof(*from) + from->size);
     item->next = NULL;
     atomic_init(&item->references, 2);
     atomic_init(&item->durable, false);
     sr_request_ring_drop_durable(requests);
-    sr_request_ring_add(requests, most_of(store), &item->name, item);
+    sr_request_ring_add(requests, capacity_of(store), &item->name, item);
     add_to_table(store->active, item);
     return SR_OK;
 }
 
-int sr_requests_install(struct sr_store *store, const struct sr_remembered *from,
+int sr_requests_install(struct sr_store *store, const struct sr_dedup_entry *from,
                         struct sr_err *err)
 {
     const struct sr_requests *requests = store->requests;
-    struct sr_remembered *item;
+    struct sr_dedup_entry *item;
     int status;
 
     if (sr_request_ring_has(requests, &from->name)) {
         return SR_OK;
     }
     item = sr_memdup(from, sizeof(*from) + from->size);
-    if (requests->next != requests->first || store->apply.requests.runs) {
+    if (requests->next != requests->first || store->apply.requests.is_running) {
         item->number = requests->next;
     }
     status = sr_requests_import(store, item, err);
@@ -232,25 +232,25 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
     MDB_val value = {0};
     int status = SR_OK;
     sr_put_u64(first, clock->first); /* what was forgotten may not have been removed yet */
-    sr_request_ring_begin(requests, clock->first);
+    sr_request_ring_start(requests, clock->first);
     int code = mdb_cursor_open(txn, store->lmdb.request, &cursor);
     if (code == 0) {
         code = mdb_cursor_get(cursor, &key, &value, MDB_SET_RANGE);
     }
     for (; code == 0; code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) {
-        struct sr_remembered *item = NULL;
+        struct sr_dedup_entry *item = NULL;
         status = sr_request_record_decrypt(decryptor, txn, &key, &value, &item, err);
         if (status != SR_OK) {
             goto out;
         }
-        bool is_first = requests->next == requests->first && !clock->runs;
-        bool fits = (is_first || item->number == requests->next) &&
+        bool is_first = requests->next == requests->first && !clock->is_running;
+        bool in_order = (is_first || item->number == requests->next) &&
                     !sr_request_ring_has(requests, &item->name);
-        if (fits && is_first) {
-            sr_request_ring_begin(requests, item->number);
+        if (in_order && is_first) {
+            sr_request_ring_start(requests, item->number);
         }
-        if (fits) {
-            sr_request_ring_add(requests, most_of(store), &item->name, NULL);
+        if (in_order) {
+            sr_request_ring_add(requests, capacity_of(store), &item->name, NULL);
         } else {
             status = sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
                                 (unsigned long long)item->number);
@@ -273,7 +273,7 @@ out:
 }
 
 /* Delete the answers before number @first from LMDB, or as many of them as one call may. */
-static int remove_forgotten(struct sr_store *store, MDB_txn *txn, uint64_t first,
+static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first,
                             struct sr_err *err)
 {
     MDB_cursor *cursor = NULL;
@@ -303,13 +303,13 @@ static int write_clock(struct sr_store *store, MDB_txn *txn, const struct sr_req
                               (struct sr_bytes){packed, sizeof(packed)}, err);
 }
 
-int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_remembered *list,
+int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entry *list,
                       const struct sr_request_clock *clock, bool may_remove, struct sr_err *err)
 {
     struct sr_buf encrypted = {0};
     int status = SR_OK;
     uint64_t last = 0;
-    for (struct sr_remembered *item = list; item != NULL && status == SR_OK; item = item->next) {
+    for (struct sr_dedup_entry *item = list; item != NULL && status == SR_OK; item = item->next) {
         uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
         sr_check(item->next == NULL || item->next->number > item->number);
         sr_put_u64(key_bytes, item->number);
@@ -327,20 +327,20 @@ int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_remembered
         last = item->number;
     }
     sr_buf_close(&encrypted);
-    uint64_t first = last < SR_REMEMBERED_REQUESTS_MAX ? 0 : last - SR_REMEMBERED_REQUESTS_MAX + 1;
-    if (status == SR_OK && clock->runs) {
+    uint64_t first = last < SR_DEDUP_ENTRIES_MAX ? 0 : last - SR_DEDUP_ENTRIES_MAX + 1;
+    if (status == SR_OK && clock->is_running) {
         first = clock->first;
         status = write_clock(store, txn, clock, err);
     }
-    return status == SR_OK && may_remove ? remove_forgotten(store, txn, first, err) : status;
+    return status == SR_OK && may_remove ? remove_expired(store, txn, first, err) : status;
 }
 
-void sr_requests_release(struct sr_remembered *list)
+void sr_requests_release(struct sr_dedup_entry *list)
 {
     while (list != NULL) {
-        struct sr_remembered *next = list->next;
+        struct sr_dedup_entry *next = list->next;
         atomic_store_explicit(&list->durable, true, memory_order_release);
-        sr_remembered_unref(list);
+        sr_dedup_entry_unref(list);
         list = next;
     }
 }

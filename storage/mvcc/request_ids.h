@@ -3,7 +3,7 @@
  * The memory of request ids. A client may send a command again with the same id, and it still takes
  * effect only once (P3). The store remembers each command with an id from the last ten minutes
  * (request_clock.h), in order, with its answer. While the cluster acts at a feature level below 4,
- * it remembers the last SR_REMEMBERED_REQUESTS_MAX instead. This memory is part of the replicated
+ * it remembers the last SR_DEDUP_ENTRIES_MAX instead. This memory is part of the replicated
  * state: all nodes remember and forget the same.
  *
  * Ids are always in memory. An answer waits in the list of its memtable until a flush writes it to
@@ -29,8 +29,8 @@ struct sr_request_name {
 };
 
 /* One answer on its way to disk. The memory of ids and the list of a memtable share it. */
-struct sr_remembered {
-    struct sr_remembered *next; /* in the list; oldest first */
+struct sr_dedup_entry {
+    struct sr_dedup_entry *next; /* in the list; oldest first */
     atomic_uint references;
     atomic_bool durable; /* set when the list is released */
     uint64_t number;
@@ -56,21 +56,21 @@ int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
 
 /* Remember the outcome of a command whose name is not remembered yet. The outcome is copied.
  * @without_body: the body was too large to build. */
-void sr_requests_remember(struct sr_store *store, const struct sr_request_name *name,
+void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
                           uint64_t digest, const struct sr_outcome *outcome, bool without_body);
 
 /* Remember a copy of @from under the next number, unless its name is remembered already. For
  * changes from a backup that are applied on top of a restored state. SR_CORRUPT. */
-int sr_requests_install(struct sr_store *store, const struct sr_remembered *from,
+int sr_requests_install(struct sr_store *store, const struct sr_dedup_entry *from,
                         struct sr_err *err);
 
 /* Advance the clock before a command of this date is applied, and forget ids that are old enough.
  * Only from feature level 4 on. */
-void sr_requests_tick(struct sr_store *store, uint64_t date_ms);
+void sr_requests_tick(struct sr_store *store, uint64_t wall_ms);
 /* Whether the memory is full. There is room again once the oldest ids are old enough. */
 bool sr_requests_are_full(const struct sr_store *store);
 /* Start the numbers where store->apply.requests says. Only while nothing is remembered. */
-void sr_requests_begin(struct sr_store *store);
+void sr_requests_start(struct sr_store *store);
 
 /* How many are remembered. */
 size_t sr_requests_count(const struct sr_store *store);

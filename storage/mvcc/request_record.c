@@ -25,7 +25,7 @@ static int error_of_text(struct sr_bytes text, enum sr_api_error *ret)
     return SR_FORMAT;
 }
 
-void sr_request_record_pack(const struct sr_remembered *item, struct sr_buf *out)
+void sr_request_record_pack(const struct sr_dedup_entry *item, struct sr_buf *out)
 {
     struct sr_bytes text = sr_bytes_of(sr_api_error_text(item->error));
     sr_buf_append_u8(out, RECORD_FORMAT);
@@ -38,7 +38,7 @@ void sr_request_record_pack(const struct sr_remembered *item, struct sr_buf *out
     sr_buf_append(out, item->body, item->size);
 }
 
-int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_remembered *item,
+int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_dedup_entry *item,
                            struct sr_buf *ret_encrypted, struct sr_err *err)
 {
     struct sr_buf plain = {0};
@@ -55,7 +55,7 @@ int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct s
     return status;
 }
 
-int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_remembered **ret,
+int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_dedup_entry **ret,
                             struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(plain.data, plain.size);
@@ -73,8 +73,8 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_re
                           (unsigned long long)number, format);
     }
     size_t size = sr_reader_left(&reader);
-    struct sr_remembered *item = sr_alloc(sizeof(*item) + size);
-    *item = (struct sr_remembered){.number = number,
+    struct sr_dedup_entry *item = sr_alloc(sizeof(*item) + size);
+    *item = (struct sr_dedup_entry){.number = number,
                                    .name = name,
                                    .digest = digest,
                                    .error = error,
@@ -87,7 +87,7 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_re
 }
 
 int sr_request_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
-                           const MDB_val *encrypted, struct sr_remembered **ret, struct sr_err *err)
+                           const MDB_val *encrypted, struct sr_dedup_entry **ret, struct sr_err *err)
 {
     if (key->mv_size != SR_REQUEST_KEY_BYTES ||
         encrypted->mv_size < SR_ENCRYPTED_OVERHEAD_BYTES + RECORD_HEADER_BYTES) {

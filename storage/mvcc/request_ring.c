@@ -12,11 +12,11 @@
 #include "base/check.h"
 #include "proto/limits.h"
 
-#define RING_SIZE_FIRST ((size_t)4096)
+#define INITIAL_RING_SIZE ((size_t)4096)
 /* With each new name. So the former ring is gone long before the new one is full. */
-#define MOVES 4
+#define MIGRATIONS_PER_ADD 4
 
-_Static_assert((SR_TIMED_REQUESTS_MAX & (SR_TIMED_REQUESTS_MAX - 1)) == 0, "doubled up to it");
+_Static_assert((SR_DEDUP_TIMED_ENTRIES_MAX & (SR_DEDUP_TIMED_ENTRIES_MAX - 1)) == 0, "doubled up to it");
 
 static struct sr_request_ring ring_of(size_t size)
 {
@@ -34,7 +34,7 @@ static void close_ring(struct sr_request_ring *ring)
 static struct sr_request_slot *slot_of(const struct sr_requests *requests, uint64_t number)
 {
     const struct sr_request_ring *ring =
-        number < requests->former_end ? &requests->former : &requests->ring;
+        number < requests->old_end ? &requests->old : &requests->ring;
     return &ring->slots[number & (ring->size - 1)];
 }
 
@@ -42,11 +42,11 @@ struct sr_requests *sr_request_ring_new(const uint8_t seed[16])
 {
     struct sr_requests *requests = sr_zalloc(sizeof(*requests));
     memcpy(requests->seed, seed, sizeof(requests->seed));
-    requests->ring = ring_of(RING_SIZE_FIRST);
+    requests->ring = ring_of(INITIAL_RING_SIZE);
     return requests;
 }
 
-void sr_remembered_unref(struct sr_remembered *item)
+void sr_dedup_entry_unref(struct sr_dedup_entry *item)
 {
     if (item != NULL &&
         atomic_fetch_sub_explicit(&item->references, 1, memory_order_acq_rel) == 1) {
@@ -59,11 +59,11 @@ void sr_requests_free(struct sr_requests *requests)
     if (requests == NULL) {
         return;
     }
-    for (uint64_t number = requests->first_fresh; number < requests->next; number++) {
-        sr_remembered_unref(slot_of(requests, number)->fresh);
+    for (uint64_t number = requests->first_unflushed; number < requests->next; number++) {
+        sr_dedup_entry_unref(slot_of(requests, number)->unflushed);
     }
     close_ring(&requests->ring);
-    close_ring(&requests->former);
+    close_ring(&requests->old);
     sr_free(requests);
 }
 
@@ -93,7 +93,7 @@ static size_t find_slot(const struct sr_requests *requests, const struct sr_requ
 }
 
 /* Take @name out, and move up the entries that were stored further on because of it. */
-static void take_from_table(struct sr_requests *requests, const struct sr_request_name *name)
+static void remove_from_table(struct sr_requests *requests, const struct sr_request_name *name)
 {
     struct sr_request_ring *ring = &requests->ring;
     size_t mask = ring->size * 2 - 1;
@@ -130,100 +130,100 @@ static uint64_t number_in(const struct sr_requests *requests, const struct sr_re
 
 static void grow(struct sr_requests *requests)
 {
-    sr_check(requests->former.size == 0);
-    requests->former = requests->ring;
-    requests->former_first = requests->first;
-    requests->former_end = requests->next;
-    requests->ring = ring_of(2 * requests->former.size);
+    sr_check(requests->old.size == 0);
+    requests->old = requests->ring;
+    requests->old_first = requests->first;
+    requests->old_end = requests->next;
+    requests->ring = ring_of(2 * requests->old.size);
 }
 
-static void move_some(struct sr_requests *requests)
+static void migrate_entries(struct sr_requests *requests)
 {
-    for (int i = 0; i < MOVES && requests->former_end > requests->first; i++) {
-        struct sr_request_slot item = *slot_of(requests, requests->former_end - 1);
-        put(requests, --requests->former_end, item);
+    for (int i = 0; i < MIGRATIONS_PER_ADD && requests->old_end > requests->first; i++) {
+        struct sr_request_slot item = *slot_of(requests, requests->old_end - 1);
+        put(requests, --requests->old_end, item);
     }
 }
 
-static void close_former_if_empty(struct sr_requests *requests)
+static void close_old_if_empty(struct sr_requests *requests)
 {
-    if (requests->former.size > 0 && requests->former_end <= requests->first) {
-        close_ring(&requests->former);
-        requests->former_end = 0;
+    if (requests->old.size > 0 && requests->old_end <= requests->first) {
+        close_ring(&requests->old);
+        requests->old_end = 0;
     }
 }
 
 /* ---- Names ---- */
 
-void sr_request_ring_forget(struct sr_requests *requests)
+void sr_request_ring_evict(struct sr_requests *requests)
 {
     sr_check(requests->first < requests->next);
     struct sr_request_slot *item = slot_of(requests, requests->first);
-    if (requests->first >= requests->former_end) { /* the former table stays as it is */
-        take_from_table(requests, &item->name);
+    if (requests->first >= requests->old_end) { /* the former table stays as it is */
+        remove_from_table(requests, &item->name);
     }
-    sr_remembered_unref(item->fresh);
-    item->fresh = NULL;
+    sr_dedup_entry_unref(item->unflushed);
+    item->unflushed = NULL;
     requests->first++;
-    if (requests->first_fresh < requests->first) {
-        requests->first_fresh = requests->first;
+    if (requests->first_unflushed < requests->first) {
+        requests->first_unflushed = requests->first;
     }
-    close_former_if_empty(requests);
+    close_old_if_empty(requests);
 }
 
-void sr_request_ring_begin(struct sr_requests *requests, uint64_t first)
+void sr_request_ring_start(struct sr_requests *requests, uint64_t first)
 {
     sr_check(requests->next == requests->first);
-    requests->first = requests->first_fresh = requests->next = first;
+    requests->first = requests->first_unflushed = requests->next = first;
 }
 
-void sr_request_ring_add(struct sr_requests *requests, size_t most,
-                         const struct sr_request_name *name, struct sr_remembered *fresh)
+void sr_request_ring_add(struct sr_requests *requests, size_t capacity,
+                         const struct sr_request_name *name, struct sr_dedup_entry *unflushed)
 {
-    while (requests->next - requests->first >= most) {
-        sr_request_ring_forget(requests);
+    while (requests->next - requests->first >= capacity) {
+        sr_request_ring_evict(requests);
     }
     if (requests->next - requests->first == requests->ring.size) {
         grow(requests);
     }
-    put(requests, requests->next++, (struct sr_request_slot){.name = *name, .fresh = fresh});
-    move_some(requests);
-    close_former_if_empty(requests);
+    put(requests, requests->next++, (struct sr_request_slot){.name = *name, .unflushed = unflushed});
+    migrate_entries(requests);
+    close_old_if_empty(requests);
 }
 
 bool sr_request_ring_find(const struct sr_requests *requests, const struct sr_request_name *name,
-                          uint64_t *ret_number, const struct sr_remembered **ret_fresh)
+                          uint64_t *ret_number, const struct sr_dedup_entry **ret_unflushed)
 {
     uint64_t number = number_in(requests, &requests->ring, requests->first, name);
-    if (number == UINT64_MAX && requests->former.size > 0) {
-        number = number_in(requests, &requests->former, requests->former_first, name);
+    if (number == UINT64_MAX && requests->old.size > 0) {
+        number = number_in(requests, &requests->old, requests->old_first, name);
     }
     if (number == UINT64_MAX || number < requests->first) {
         return false;
     }
     *ret_number = number;
-    *ret_fresh = slot_of(requests, number)->fresh;
+    *ret_unflushed = slot_of(requests, number)->unflushed;
     return true;
 }
 
 bool sr_request_ring_has(const struct sr_requests *requests, const struct sr_request_name *name)
 {
     uint64_t number = 0;
-    const struct sr_remembered *fresh = NULL;
-    return sr_request_ring_find(requests, name, &number, &fresh);
+    const struct sr_dedup_entry *unflushed = NULL;
+    return sr_request_ring_find(requests, name, &number, &unflushed);
 }
 
 void sr_request_ring_drop_durable(struct sr_requests *requests)
 {
-    for (; requests->first_fresh < requests->next; requests->first_fresh++) {
-        struct sr_request_slot *item = slot_of(requests, requests->first_fresh);
-        if (item->fresh == NULL) {
+    for (; requests->first_unflushed < requests->next; requests->first_unflushed++) {
+        struct sr_request_slot *item = slot_of(requests, requests->first_unflushed);
+        if (item->unflushed == NULL) {
             continue;
         }
-        if (!atomic_load_explicit(&item->fresh->durable, memory_order_acquire)) {
+        if (!atomic_load_explicit(&item->unflushed->durable, memory_order_acquire)) {
             return;
         }
-        sr_remembered_unref(item->fresh);
-        item->fresh = NULL;
+        sr_dedup_entry_unref(item->unflushed);
+        item->unflushed = NULL;
     }
 }

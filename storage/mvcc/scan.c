@@ -86,7 +86,7 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
 }
 
 /* Move each source past the key that was returned last. */
-static int pass(struct sr_scan *scan)
+static int advance_sources(struct sr_scan *scan)
 {
     struct sr_lmdb_scan *lmdb = &scan->lmdb;
 
@@ -131,10 +131,10 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
 {
     struct sr_work unbounded = {.left = SIZE_MAX, .compacted = INT64_MAX};
 
-    return sr_scan_go_on(scan, &unbounded, ret_key, ret_version, err);
+    return sr_scan_step(scan, &unbounded, ret_key, ret_version, err);
 }
 
-int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
+int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
                   struct sr_version *ret_version, struct sr_err *err)
 {
     struct sr_version version;
@@ -144,7 +144,7 @@ int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *r
         if (work->left == 0) {
             return SR_AGAIN;
         }
-        if (scan->started && pass(scan) != SR_OK) {
+        if (scan->started && advance_sources(scan) != SR_OK) {
             return sr_view_failed(scan->view, err);
         }
         if (!smallest(scan, &key, &version) || !before_end(scan->interval, key)) {

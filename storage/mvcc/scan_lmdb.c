@@ -24,7 +24,7 @@ static int seek(struct sr_lmdb_scan *scan, MDB_val *key, MDB_val *encrypted, int
 
 /* Authenticate the entry (@key, @encrypted) at the cursor, and make it the current place and version.
  */
-static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_val *encrypted)
+static int load_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_val *encrypted)
 {
     struct sr_view *view = scan->view;
 
@@ -41,7 +41,7 @@ static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_v
 }
 
 /* Decrypt the name at the current place, which the scan then returns. */
-static int show(struct sr_lmdb_scan *scan)
+static int decode_name(struct sr_lmdb_scan *scan)
 {
     int status = sr_name_decrypt(
         scan->view->store->lmdb.codec, (struct sr_bytes){scan->links.data, scan->links.size},
@@ -95,14 +95,14 @@ static void leave_group(struct sr_lmdb_scan *scan)
 
 /* Find the first name with a visible version, starting with the entry (@key, @encrypted) at the
  * cursor. @code and @status are the results of moving the cursor there. */
-static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *encrypted)
+static int find_visible(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *encrypted)
 {
     size_t hidden = 0;
 
     scan->valid = false;
     for (;;) {
         if (status == SR_OK && code != MDB_NOTFOUND) {
-            status = code == 0 ? take_entry(scan, key, encrypted)
+            status = code == 0 ? load_entry(scan, key, encrypted)
                                : sr_lmdb_failed(code, "scan index", &scan->view->err);
         }
         if (status != SR_OK) {
@@ -117,7 +117,7 @@ static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key,
         } else if (scan->version.mod_revision == SR_LINK_REVISION) {
             enter_group(scan);
         } else if (scan->version.mod_revision <= scan->revision) {
-            return show(scan);
+            return decode_name(scan);
         } else {
             is_too_new = true;
             sr_idx_key_set_revision(&scan->position, scan->revision);
@@ -131,7 +131,7 @@ static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key,
             scan->version =
                 (struct sr_version){.mod_revision = scan->version.mod_revision, .tombstone = true};
             scan->hidden = true;
-            return show(scan);
+            return decode_name(scan);
         }
     }
 }
@@ -171,7 +171,7 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
     }
     key = sr_idx_key_val(&scan->position);
     code = seek(scan, &key, &encrypted, &status);
-    return settle(scan, code, status, &key, &encrypted);
+    return find_visible(scan, code, status, &key, &encrypted);
 }
 
 int sr_lmdb_scan_next(struct sr_lmdb_scan *scan)
@@ -185,14 +185,14 @@ int sr_lmdb_scan_next(struct sr_lmdb_scan *scan)
     for (int steps = 0; steps < STEPS_MAX && !scan->hidden; steps++) {
         code = mdb_cursor_get(scan->cursor, &key, &encrypted, MDB_NEXT);
         if (code != 0 || !sr_idx_key_same(&scan->position, &key)) {
-            return settle(scan, code, SR_OK, &key, &encrypted);
+            return find_visible(scan, code, SR_OK, &key, &encrypted);
         }
     }
     scan->hidden = false;
     sr_idx_key_set_last(&scan->position);
     key = sr_idx_key_val(&scan->position);
     code = seek(scan, &key, &encrypted, &status);
-    return settle(scan, code, status, &key, &encrypted);
+    return find_visible(scan, code, status, &key, &encrypted);
 }
 
 void sr_lmdb_scan_close(struct sr_lmdb_scan *scan)

@@ -16,16 +16,16 @@
 #include "storage/mvcc/pages_live.h"
 #include "storage/mvcc/store_internal.h"
 
-#define SLICE_NS        UINT64_C(100000000)
-#define ALL_SLICE_BYTES (UINT64_C(16) << 20)
+#define STEP_NS        UINT64_C(100000000)
+#define FULL_SCRUB_STEP_BYTES (UINT64_C(16) << 20)
 
-struct slice {
+struct batch {
     const struct sr_lmdb *lmdb;
     struct sr_scrub after; /* the position, if this slice succeeds */
     struct sr_live_pages pages;
     struct sr_decryptor decryptor;
-    uint64_t until_bytes;
-    uint64_t until_ns;
+    uint64_t limit_bytes;
+    uint64_t deadline_ns;
     uint64_t entries;
     int64_t indexed; /* the transaction sees all versions up to here in the index */
     bool has_audit;  /* the transaction sees its table */
@@ -48,12 +48,12 @@ static uint64_t hash_of(const struct sr_compaction *compaction)
 }
 
 /* The hash of @version if this pass compares sums and the version is at most at @revision, or 0. */
-static uint64_t weight_of(const struct slice *slice, const struct sr_version *version,
+static uint64_t digest_of(const struct batch *batch, const struct sr_version *version,
                           int64_t revision)
 {
-    return slice->after.indexed == 0 || version->mod_revision > revision
+    return batch->after.indexed == 0 || version->mod_revision > revision
                ? 0
-               : sr_table_digest_version(&slice->digests, version->mod_revision, version->sub);
+               : sr_table_digest_version(&batch->digests, version->mod_revision, version->sub);
 }
 
 /* ---- Entries ---- */
@@ -61,49 +61,49 @@ static uint64_t weight_of(const struct slice *slice, const struct sr_version *ve
 /* End the slice before @key if it has done its share, which is at least one entry. */
 static int visit_any(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct slice *slice = arg;
+    struct batch *batch = arg;
 
     (void)value;
     (void)err;
-    if (slice->entries++ == 0 || (slice->pages.file.read_bytes < slice->until_bytes &&
-                                  sr_clock_monotonic_ns() < slice->until_ns)) {
+    if (batch->entries++ == 0 || (batch->pages.file.read_bytes < batch->limit_bytes &&
+                                  sr_clock_monotonic_ns() < batch->deadline_ns)) {
         return SR_OK;
     }
-    sr_check(key.size <= sizeof(slice->after.key));
-    memcpy(slice->after.key, key.data, key.size);
-    slice->after.key_size = (uint32_t)key.size;
+    sr_check(key.size <= sizeof(batch->after.key));
+    memcpy(batch->after.key, key.data, key.size);
+    batch->after.key_size = (uint32_t)key.size;
     return SR_AGAIN;
 }
 
 static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
 {
-    const struct slice *slice = arg;
+    const struct batch *batch = arg;
 
-    return sr_name_compare(slice->lmdb->codec, a.data, a.size, b.data, b.size);
+    return sr_name_compare(batch->lmdb->codec, a.data, a.size, b.data, b.size);
 }
 
 static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct slice *slice = arg;
+    struct batch *batch = arg;
     struct sr_version version;
-    int status = visit_any(slice, key, value, err);
+    int status = visit_any(batch, key, value, err);
 
     if (status == SR_OK) {
-        status = sr_idx_entry_decrypt(&slice->decryptor, slice->pages.txn, sr_lmdb_val(key),
+        status = sr_idx_entry_decrypt(&batch->decryptor, batch->pages.txn, sr_lmdb_val(key),
                                    sr_lmdb_val(value), &version, err);
     }
     if (status == SR_OK) {
-        slice->after.balance += weight_of(slice, &version, slice->after.indexed);
+        batch->after.balance += digest_of(batch, &version, batch->after.indexed);
     }
     return status;
 }
 
 /* Only note the event: LMDB may read it when the pages of all its pieces, and of the entry behind
  * them, are checked. So a slice never ends within an event. */
-static int visit_piece(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+static int visit_chunk(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct slice *slice = arg;
-    struct sr_buf *events = &slice->events;
+    struct batch *batch = arg;
+    struct sr_buf *events = &batch->events;
 
     if (key.size < SR_LOG_EVENT_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "a key of %zu bytes", key.size);
@@ -112,7 +112,7 @@ static int visit_piece(void *arg, struct sr_bytes key, struct sr_bytes value, st
                                    SR_LOG_EVENT_BYTES) == 0) {
         return SR_OK;
     }
-    int status = visit_any(slice, key, value, err);
+    int status = visit_any(batch, key, value, err);
     if (status == SR_OK) {
         sr_buf_append(events, key.data, SR_LOG_EVENT_BYTES);
     }
@@ -120,25 +120,25 @@ static int visit_piece(void *arg, struct sr_bytes key, struct sr_bytes value, st
 }
 
 /* Authenticate the events that were noted. @ret_last is the revision of the last one, if any. */
-static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *err)
+static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *err)
 {
-    struct sr_event_reader reader = {.decryptor = &slice->decryptor};
+    struct sr_event_reader reader = {.decryptor = &batch->decryptor};
     struct sr_event event;
-    int status = mdb_cursor_open(slice->pages.txn, slice->lmdb->log, &reader.cursor);
+    int status = mdb_cursor_open(batch->pages.txn, batch->lmdb->log, &reader.cursor);
 
     if (status != 0) {
         return sr_lmdb_failed(status, "read log", err);
     }
-    for (size_t at = 0; status == SR_OK && at < slice->events.size; at += SR_LOG_EVENT_BYTES) {
-        int64_t revision = (int64_t)sr_get_u64(slice->events.data + at);
-        uint32_t sub = sr_get_u32(slice->events.data + at + 8);
+    for (size_t at = 0; status == SR_OK && at < batch->events.size; at += SR_LOG_EVENT_BYTES) {
+        int64_t revision = (int64_t)sr_get_u64(batch->events.data + at);
+        uint32_t sub = sr_get_u32(batch->events.data + at + 8);
         status = sr_event_read(&reader, revision, sub, &event, err);
         if (status == SR_OK && event.version.mod_revision == revision && event.version.sub == sub) {
-            slice->after.balance -= weight_of(slice, &event.version, slice->after.indexed) +
-                                    weight_of(slice, &event.version, slice->after.revision);
+            batch->after.balance -= digest_of(batch, &event.version, batch->after.indexed) +
+                                    digest_of(batch, &event.version, batch->after.revision);
             *ret_last = revision;
-            if (revision <= slice->indexed) {
-                status = sr_links_verify(slice->lmdb, slice->pages.txn, reader.fields.links, err);
+            if (revision <= batch->indexed) {
+                status = sr_links_verify(batch->lmdb, batch->pages.txn, reader.fields.links, err);
             }
         } else if (status == SR_OK || status == SR_NOT_FOUND) {
             status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is not where it belongs",
@@ -152,35 +152,35 @@ static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *er
 
 static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    struct slice *slice = arg;
-    int status = visit_any(slice, key, value, err);
+    struct batch *batch = arg;
+    int status = visit_any(batch, key, value, err);
     if (status == SR_OK && key.size == 8) {
-        slice->audit_checked = sr_get_u64(key.data);
+        batch->audit_checked = sr_get_u64(key.data);
     } else if (status == SR_AGAIN && key.size == 8) {
-        sr_put_u64(slice->after.key,
-                   slice->audit_checked + 1); /* where the next block must begin */
+        sr_put_u64(batch->after.key,
+                   batch->audit_checked + 1); /* where the next block must begin */
     }
     return status;
 }
 
 /* Follow the audit log through the checked pages, which begin at @from. After the last of them it
  * must be at its head. */
-static int read_blocks(struct slice *slice, struct sr_bytes from, bool is_last, struct sr_err *err)
+static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, struct sr_err *err)
 {
-    const struct sr_audit_span *span = &slice->audit;
+    const struct sr_audit_span *span = &batch->audit;
     struct sr_audit_cursor cursor = {
-        .span = *span, .decryptor = &slice->decryptor, .txn = slice->pages.txn, .has_table = true};
+        .span = *span, .decryptor = &batch->decryptor, .txn = batch->pages.txn, .has_table = true};
     struct sr_audit_block block;
     uint64_t first = from.size == 8 ? sr_get_u64(from.data) : 0;
-    if (slice->audit_checked > span->head.number) {
-        (void)sr_audit_fault(err, span->head.number + 1,
+    if (batch->audit_checked > span->head.number) {
+        (void)sr_audit_corrupt(err, span->head.number + 1,
                              "replayed, or the head was set back: there are blocks behind it");
         return sr_err_prefix(err, "audit log");
     }
     int status =
         sr_audit_seek(&cursor, first > span->base.number ? first - 1 : span->base.number, err);
     while (status == SR_OK &&
-           cursor.at.number < (is_last ? span->head.number : slice->audit_checked)) {
+           cursor.at.number < (is_last ? span->head.number : batch->audit_checked)) {
         status = sr_audit_next(&cursor, &block, err);
     }
     sr_audit_cursor_close(&cursor);
@@ -196,7 +196,7 @@ static const struct table {
     struct sr_pages_visitor visitor;
 } tables[] = {
     {"idx", {.compare = compare_names, .entry = visit_header}},
-    {"log", {.compare = sr_page_compare_bytes, .entry = visit_piece}},
+    {"log", {.compare = sr_page_compare_bytes, .entry = visit_chunk}},
     {"attached", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"lease", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"request", {.compare = sr_page_compare_bytes, .entry = visit_any}},
@@ -205,26 +205,26 @@ static const struct table {
 #define TABLES (sizeof(tables) / sizeof(tables[0]))
 
 /* Up to `indexed`, index and log change by compaction alone. After that the sums say nothing. */
-static int follow_state(struct slice *slice, struct sr_err *err)
+static int load_state(struct batch *batch, struct sr_err *err)
 {
-    struct sr_scrub *scrub = &slice->after;
+    struct sr_scrub *scrub = &batch->after;
     struct sr_compaction compaction;
     struct sr_state state;
     int64_t indexed = 0;
-    int status = sr_state_read(&slice->decryptor, slice->pages.txn, &state, &compaction, &indexed,
-                               &slice->digests, err);
+    int status = sr_state_read(&batch->decryptor, batch->pages.txn, &state, &compaction, &indexed,
+                               &batch->digests, err);
 
     if (status != SR_OK) {
         return status;
     }
-    slice->audit = state.audit;
-    slice->indexed = indexed;
+    batch->audit = state.audit;
+    batch->indexed = indexed;
     uint64_t now = hash_of(&compaction);
     if (scrub->table == 0 && scrub->key_size == 0) {
         *scrub = (struct sr_scrub){.revision = state.revision,
                                    .indexed = indexed,
                                    .compaction = now,
-                                   .balance = slice->digests.sums[SR_DIGEST_LOG]};
+                                   .balance = batch->digests.sums[SR_DIGEST_LOG]};
     } else if (now != scrub->compaction || indexed < scrub->indexed) {
         scrub->indexed = 0;
         scrub->balance = 0;
@@ -232,75 +232,75 @@ static int follow_state(struct slice *slice, struct sr_err *err)
     return SR_OK;
 }
 
-static int walk_table(struct slice *slice, const struct sr_scrub *from, struct sr_err *err)
+static int walk_table(struct batch *batch, const struct sr_scrub *from, struct sr_err *err)
 {
     const struct table *table = &tables[from->table];
     struct sr_pages_visitor visitor = table->visitor;
-    struct sr_page_file *file = &slice->pages.file;
+    struct sr_page_file *file = &batch->pages.file;
     uint64_t before_bytes = file->read_bytes;
     int64_t last = 0;
 
-    visitor.arg = slice;
+    visitor.arg = batch;
     visitor.from = (struct sr_bytes){from->key, from->key_size};
-    int walked = sr_page_tree_walk(file, &slice->pages.tree, &visitor, table->name, err);
+    int walked = sr_page_tree_walk(file, &batch->pages.tree, &visitor, table->name, err);
     if (walked != SR_OK && walked != SR_AGAIN) {
         return walked;
     }
-    int status = slice->events.size > 0 ? read_events(slice, &last, err) : SR_OK;
-    if (visitor.entry == visit_block && slice->has_audit) {
-        status = read_blocks(slice, visitor.from, walked == SR_OK, err);
+    int status = batch->events.size > 0 ? read_events(batch, &last, err) : SR_OK;
+    if (visitor.entry == visit_block && batch->has_audit) {
+        status = read_blocks(batch, visitor.from, walked == SR_OK, err);
     }
-    slice->after.done_bytes += file->read_bytes - before_bytes;
+    batch->after.done_bytes += file->read_bytes - before_bytes;
     /* The log may grow faster than it is checked: do not run after its end. */
-    if (walked == SR_OK || last > slice->after.revision) {
-        slice->after.table++;
-        slice->after.key_size = 0;
+    if (walked == SR_OK || last > batch->after.revision) {
+        batch->after.table++;
+        batch->after.key_size = 0;
     }
     return status;
 }
 
 /* Each slice reads the free list first. Where that is long, the slice does as much again of its
  * real work, or a pass would hardly move. */
-static void set_share(struct slice *slice, uint64_t bytes_max, uint64_t began_ns)
+static void set_budget(struct batch *batch, uint64_t bytes_max, uint64_t start_ns)
 {
-    uint64_t spent_bytes = slice->pages.file.read_bytes;
+    uint64_t spent_bytes = batch->pages.file.read_bytes;
     uint64_t now_ns = sr_clock_monotonic_ns();
-    uint64_t spent_ns = now_ns - began_ns;
+    uint64_t spent_ns = now_ns - start_ns;
 
-    slice->until_bytes = spent_bytes + (spent_bytes > bytes_max ? spent_bytes : bytes_max);
-    slice->until_ns = now_ns + (spent_ns > SLICE_NS ? spent_ns : SLICE_NS);
+    batch->limit_bytes = spent_bytes + (spent_bytes > bytes_max ? spent_bytes : bytes_max);
+    batch->deadline_ns = now_ns + (spent_ns > STEP_NS ? spent_ns : STEP_NS);
 }
 
-int sr_scrub_slice(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes_max,
+int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes_max,
                    uint64_t *ret_bytes, struct sr_err *err)
 {
     sr_check(scrub->key_size <= sizeof(scrub->key));
     if (scrub->table >= TABLES) {
         *scrub = (struct sr_scrub){0};
     }
-    struct slice slice = {
+    struct batch batch = {
         .lmdb = &store->lmdb, .after = *scrub, .has_audit = atomic_load(&store->lmdb.has_audit)};
-    uint64_t began_ns = sr_clock_monotonic_ns();
-    int status = sr_live_pages_begin(&slice.pages, slice.lmdb, tables[scrub->table].name, err);
+    uint64_t start_ns = sr_clock_monotonic_ns();
+    int status = sr_live_pages_begin(&batch.pages, batch.lmdb, tables[scrub->table].name, err);
 
-    sr_decryptor_init(&slice.decryptor, slice.lmdb);
-    slice.decryptor.log_ahead.is_off = true;
-    set_share(&slice, bytes_max, began_ns);
-    status = status == SR_OK ? follow_state(&slice, err) : status;
-    status = status == SR_OK ? walk_table(&slice, scrub, err) : status;
-    if (status == SR_OK && slice.after.table == TABLES && slice.after.balance != 0) {
+    sr_decryptor_init(&batch.decryptor, batch.lmdb);
+    batch.decryptor.log_ahead.is_disabled = true;
+    set_budget(&batch, bytes_max, start_ns);
+    status = status == SR_OK ? load_state(&batch, err) : status;
+    status = status == SR_OK ? walk_table(&batch, scrub, err) : status;
+    if (status == SR_OK && batch.after.table == TABLES && batch.after.balance != 0) {
         status =
             sr_err_set(err, SR_CORRUPT, "index and log do not have the versions that were written");
     }
-    *ret_bytes = slice.pages.file.read_bytes;
-    sr_buf_close(&slice.events);
-    sr_decryptor_close(&slice.decryptor);
-    sr_live_pages_end(&slice.pages);
+    *ret_bytes = batch.pages.file.read_bytes;
+    sr_buf_close(&batch.events);
+    sr_decryptor_close(&batch.decryptor);
+    sr_live_pages_end(&batch.pages);
     if (status != SR_OK) {
         (void)sr_err_prefix(err, "scrub of %s/data.mdb", store->dir);
         return sr_store_fail(store, err);
     }
-    *scrub = slice.after;
+    *scrub = batch.after;
     return scrub->table == TABLES ? SR_OK : SR_AGAIN;
 }
 
@@ -311,12 +311,12 @@ int sr_scrub_all(struct sr_store *store, struct sr_err *err)
     int status = SR_AGAIN;
 
     while (status == SR_AGAIN) {
-        status = sr_scrub_slice(store, &scrub, ALL_SLICE_BYTES, &bytes, err);
+        status = sr_scrub_step(store, &scrub, FULL_SCRUB_STEP_BYTES, &bytes, err);
     }
     return status;
 }
 
-void sr_scrub_report(struct sr_store *store, const struct sr_scrub *scrub, uint64_t bytes,
+void sr_scrub_update_metrics(struct sr_store *store, const struct sr_scrub *scrub, uint64_t bytes,
                      uint64_t completed_ms)
 {
     struct sr_store_metrics *metrics = &store->metrics;

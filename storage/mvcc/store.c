@@ -61,12 +61,12 @@ void sr_store_notify(struct sr_store *store)
     }
 }
 
-static bool at_bound(const struct sr_store *store)
+static bool at_limit(const struct sr_store *store)
 {
     const struct sr_memtable *active = store->active;
 
     return entries_of(active) >= store->options.memtable_entries_max ||
-           bytes_of(active) + active->remembered_bytes + active->leases_bytes +
+           bytes_of(active) + active->dedup_bytes + active->leases_bytes +
                    active->audit_bytes >=
                store->options.memtable_bytes_max;
 }
@@ -84,7 +84,7 @@ static bool has_frozen(const struct sr_store *store)
 
 bool sr_store_is_full(const struct sr_store *store)
 {
-    return at_bound(store) && has_frozen(store);
+    return at_limit(store) && has_frozen(store);
 }
 
 bool sr_store_freeze(struct sr_store *store, bool force)
@@ -97,7 +97,7 @@ bool sr_store_freeze(struct sr_store *store, bool force)
     }
     /* Entries without changes are worth a small transaction too: a later applied index lets the
      * Raft log be released. */
-    if (!at_bound(store) && (!force || store->apply.applied_index == store->frozen_index)) {
+    if (!at_limit(store) && (!force || store->apply.applied_index == store->frozen_index)) {
         return false;
     }
     /* A batch that failed halfway has left changes that must never reach the disk. */
@@ -123,7 +123,7 @@ bool sr_store_compaction_pending(const struct sr_store *store)
 
 bool sr_store_has_work(const struct sr_store *store)
 {
-    return sr_store_compaction_pending(store) || sr_index_buffer_is_behind(store);
+    return sr_store_compaction_pending(store) || sr_index_buffer_is_lagging(store);
 }
 
 bool sr_store_has_space(const struct sr_store *store)

@@ -45,7 +45,7 @@ struct sr_store_options {
     size_t memtable_entries_max;     /* 0: SR_MEMTABLE_ENTRIES_MAX */
     size_t memtable_bytes_max;       /* 0: SR_MEMTABLE_BYTES_MAX */
     size_t index_buffer_entries_max; /* 0: SR_INDEX_BUFFER_ENTRIES_MAX */
-    size_t timed_requests_max;       /* 0: SR_TIMED_REQUESTS_MAX; the same on all nodes */
+    size_t timed_requests_max;       /* 0: SR_DEDUP_TIMED_ENTRIES_MAX; the same on all nodes */
     unsigned feature_level;          /* higher commands fail the store; 0: SR_FEATURE_LEVEL */
     uint64_t memory_bytes;           /* that may cache the file (read_ahead.h); 0: not known */
     uint64_t disk_reserve_bytes;     /* with less free space, sr_store_has_space is false */
@@ -100,9 +100,9 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
                    const struct sr_outcome_sink *sink, struct sr_err *err);
 /* A hint: this batch is on its way to the disks. The keys of its puts are looked up meanwhile, so
  * that sr_store_apply need not. It changes nothing, and any bytes are safe. */
-void sr_store_look_ahead(struct sr_store *store, const uint8_t *data, size_t size);
+void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size);
 /* Whether that would have been worth it for the last batch. Any thread. */
-bool sr_store_wants_look_ahead(const struct sr_store *store);
+bool sr_store_wants_prefetch(const struct sr_store *store);
 /* An entry of @term without commands (a barrier). It only advances the applied index. */
 int sr_store_apply_empty(struct sr_store *store, uint64_t index, uint64_t term, struct sr_err *err);
 /* A configuration entry, which says who votes. @data is in libraft's format, which the store does
@@ -209,17 +209,17 @@ struct sr_store_metrics {
     struct sr_counter leases_granted;
     struct sr_counter leases_revoked; /* by clients */
     struct sr_counter leases_expired;
-    struct sr_counter found_ahead;     /* searches in LMDB that apply was spared */
-    struct sr_counter passed_over;     /* skipped: no command in any version */
+    struct sr_counter prefetch_lookups;     /* searches in LMDB that apply was spared */
+    struct sr_counter apply_skipped;     /* skipped: no command in any version */
     struct sr_counter subject_decrypt_failures; /* no key opens them, though nobody erased it */
     struct sr_counter flushed_entries;
     struct sr_counter scrub_bytes;
     struct sr_gauge scrub_percent;     /* of the pass that runs; 100: none does */
     struct sr_gauge scrub_completed_s; /* when the last one ended, since 1970; 0: never */
     struct sr_gauge audit_bytes;       /* of the audit log in LMDB */
-    struct sr_gauge audit_entries;     /* this and the next two: sr_audit_report */
+    struct sr_gauge audit_entries;     /* this and the next two: sr_audit_update_metrics */
     struct sr_gauge audit_enabled;
-    struct sr_gauge audit_lacking;
+    struct sr_gauge audit_policy_incomplete;
     struct sr_gauge subjects, subjects_bytes; /* that have a key; memory for them */
     struct sr_counter erasure_requests;
     struct sr_gauge hidden_subjects;

@@ -29,7 +29,7 @@
 struct sr_requests; /* storage/mvcc/request_ids.h */
 struct sr_leases;   /* storage/mvcc/lease_table.h */
 struct sr_idx_key;  /* storage/mvcc/record.h */
-struct sr_applying; /* storage/state/apply.c */
+struct sr_apply_context; /* storage/state/apply.c */
 
 /* How far compaction has removed old versions from LMDB. */
 struct sr_compaction {
@@ -58,7 +58,7 @@ struct sr_store {
     struct sr_state apply; /* the state after the last command applied */
     struct sr_requests *requests;
     struct sr_system_record *system_records[SR_SYSTEM_RECORDS]; /* after the last command applied; NULL: there is none yet */
-    struct sr_applying *applying;    /* NULL before the first entry */
+    struct sr_apply_context *apply_context;    /* NULL before the first entry */
     struct sr_leases *leases;        /* has a mutex of its own */
     struct sr_subjects *subjects;    /* likewise */
     struct sr_view *writer;
@@ -127,20 +127,20 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
 /* Flush thread: write @list (oldest first, may be NULL) to the table `request`, and @clock to
  * `meta` if it runs. With @may_remove, also delete what was forgotten. If this fails, the
  * transaction is aborted, and the call is repeated with the same list. */
-int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_remembered *list,
+int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entry *list,
                       const struct sr_request_clock *clock, bool may_remove, struct sr_err *err);
 /* Release a list that is on disk or no longer needed. Called once for each list, by the flush
  * thread or when the store closes. NULL is fine. */
-void sr_requests_release(struct sr_remembered *list);
+void sr_requests_release(struct sr_dedup_entry *list);
 /* Remember a copy of @from, which comes from a snapshot that is being imported. The first answer
  * sets where the numbers start. SR_CORRUPT when a later one does not follow. */
-int sr_requests_import(struct sr_store *store, const struct sr_remembered *from,
+int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from,
                        struct sr_err *err);
 void sr_requests_free(struct sr_requests *requests); /* at close; NULL is fine */
 
 /* ---- implemented in storage/state/apply.c ---- */
 
-void sr_applying_free(struct sr_applying *applying); /* at close; NULL is fine */
+void sr_apply_context_free(struct sr_apply_context *apply_context); /* at close; NULL is fine */
 
 /* ---- inside the core ---- */
 
@@ -221,7 +221,7 @@ void sr_pin_end(struct sr_store *store, struct sr_pin *pin);
 /* Whether versions may have been removed in spite of @pin. Ask while a view is open. */
 bool sr_pin_is_expired(struct sr_store *store, const struct sr_pin *pin);
 /* Flush thread: whether a valid pin exists. Pins that are over a bound expire here. */
-bool sr_pin_is_any(struct sr_store *store);
+bool sr_pin_any_held(struct sr_store *store);
 /* Flush thread, around each transaction: whether it may remove versions. */
 bool sr_pin_remove_begin(struct sr_store *store);
 void sr_pin_remove_end(struct sr_store *store);
@@ -230,7 +230,7 @@ void sr_pin_remove_end(struct sr_store *store);
 int64_t sr_pin_limit(struct sr_store *store, int64_t target);
 
 /* flush.c: write the whole index buffer to the index, when the store opens. */
-int sr_store_index_rest(struct sr_store *store, struct sr_err *err);
+int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err);
 /* Refresh the gauges of the disk. False: the file system did not report them. */
 bool sr_store_measure_disk(struct sr_store *store);
 /* Refresh has_space and the gauges of the database. */
@@ -243,10 +243,10 @@ bool sr_compaction_is_pending(const struct sr_compaction *compaction);
 /* Whether there is work up to @limit, which is the target or less. */
 bool sr_compaction_has_work(const struct sr_compaction *compaction, int64_t limit);
 /* Set the target to @target, if that is later than the current one. */
-void sr_compaction_aim(struct sr_compaction *compaction, int64_t target);
+void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target);
 /* Process at most @events_max events up to @limit, which is the target or less. @compaction is
  * advanced. */
-int sr_compaction_slice(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
+int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
                         int64_t limit, size_t events_max, struct sr_err *err);
 
 #endif

@@ -26,18 +26,18 @@
 #define META_BYTES      24
 #define SECTOR_BYTES    512
 #define HEAD_BYTES      (8 + SR_SALT_BYTES)
-#define PIECE_BYTES_MAX (SR_KEY_BYTES + SR_SUBJECT_PIECE_ROWS * SR_SUBJECT_ROW_BYTES)
+#define CHUNK_BYTES_MAX (SR_KEY_BYTES + SR_SUBJECT_CHUNK_ROWS * SR_SUBJECT_ROW_BYTES)
 /* Small frames waste room. The file is written anew when it takes more than this. */
-#define BYTES_A_ROW_MAX 80
+#define BYTES_PER_ROW_MAX 80
 #define SLACK_BYTES     65536
 
 /* Only a start reads the file. So that no damage waits for that, it is also written anew each day.
  */
 #define AGE_NS_MAX (UINT64_C(86400) * 1000000000)
 
-static size_t frame_bytes(size_t piece_bytes)
+static size_t frame_bytes(size_t chunk_bytes)
 {
-    return (HEAD_BYTES + piece_bytes + SR_AEAD_TAG_BYTES + SECTOR_BYTES - 1) / SECTOR_BYTES *
+    return (HEAD_BYTES + chunk_bytes + SR_AEAD_TAG_BYTES + SECTOR_BYTES - 1) / SECTOR_BYTES *
            SECTOR_BYTES;
 }
 
@@ -58,7 +58,7 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t aad[16];
-    uint8_t *piece = frame + HEAD_BYTES;
+    uint8_t *chunk = frame + HEAD_BYTES;
     size_t size = sr_get_u32(frame);
     int status = sr_keyring_derive(store->options.keyring, sr_get_u32(frame + 4), NAME, frame + 8,
                                    SR_SALT_BYTES, key, err);
@@ -69,10 +69,10 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
     sr_secret_wipe(key, sizeof(key));
     sr_put_u64(aad, file->number);
     sr_put_u64(aad + 8, file->bytes);
-    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), piece, size,
-                             piece, err)
-                   : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), piece, size,
-                               piece, err);
+    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk, size,
+                             chunk, err)
+                   : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk, size,
+                               chunk, err);
     sr_aead_free(aead);
     return status;
 }
@@ -108,7 +108,7 @@ static int read_bytes(int fd, uint64_t offset, size_t size, struct sr_buf *frame
     if (got < 0) {
         return sr_err_errno(err, SR_IO, (int)-got, "read");
     }
-    return (size_t)got == size && sr_get_u32(frame->data) <= PIECE_BYTES_MAX
+    return (size_t)got == size && sr_get_u32(frame->data) <= CHUNK_BYTES_MAX
                ? SR_OK
                : sr_err_set(err, SR_CORRUPT, "a frame is cut");
 }
@@ -147,7 +147,7 @@ int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     if (status != SR_OK) {
         return status;
     }
-    store->subject_file.begun_ns = sr_clock_monotonic_ns();
+    store->subject_file.started_ns = sr_clock_monotonic_ns();
     struct sr_subject_file read = {.point = file->point, .number = file->number};
     while (status == SR_OK && read.bytes < file->bytes) {
         status = read_frame(store, fd, &read, err);
@@ -156,7 +156,7 @@ int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     if (status == SR_OK && sr_subjects_point(store->subjects).rows != file->point.rows) {
         status = sr_err_set(err, SR_CORRUPT, "keys are missing");
     }
-    return status == SR_OK ? sr_subject_file_tidy(store, err)
+    return status == SR_OK ? sr_subject_file_cleanup(store, err)
                            : sr_err_prefix(err, NAME ".%" PRIu64, file->number);
 }
 
@@ -203,7 +203,7 @@ static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint
     }
     do {
         status = write_frame(store, fd, file, first, err);
-        first += SR_SUBJECT_PIECE_ROWS;
+        first += SR_SUBJECT_CHUNK_ROWS;
     } while (status == SR_OK && first < file->point.rows);
     if (status == SR_OK && fdatasync(fd) != 0) {
         status = sr_err_errno(err, SR_IO, errno, "sync");
@@ -212,13 +212,13 @@ static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint
     return status == SR_OK && is_new ? sr_file_sync_dir(store->dir, err) : status;
 }
 
-static bool may_go_on(const struct sr_store *store, struct sr_subjects_point point)
+static bool can_append(const struct sr_store *store, struct sr_subjects_point point)
 {
     const struct sr_subject_file *file = &store->subject_file;
     int fd = -1;
     if (point.epoch != file->point.epoch ||
-        file->bytes > (uint64_t)point.rows * BYTES_A_ROW_MAX + SLACK_BYTES ||
-        sr_clock_monotonic_ns() - file->begun_ns > AGE_NS_MAX ||
+        file->bytes > (uint64_t)point.rows * BYTES_PER_ROW_MAX + SLACK_BYTES ||
+        sr_clock_monotonic_ns() - file->started_ns > AGE_NS_MAX ||
         open_file(store, file->number, O_RDONLY, &fd, NULL) != SR_OK) {
         return false;
     }
@@ -233,9 +233,9 @@ int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjec
     const struct sr_subject_file *old = &store->subject_file;
     uint8_t packed[META_BYTES];
     *ret = *old;
-    if (point.epoch > 0 && !may_go_on(store, point)) {
+    if (point.epoch > 0 && !can_append(store, point)) {
         *ret = (struct sr_subject_file){.number = old->number + 1,
-                                        .begun_ns = sr_clock_monotonic_ns()};
+                                        .started_ns = sr_clock_monotonic_ns()};
     } else if (point.rows == old->point.rows) {
         return SR_OK;
     }
@@ -275,7 +275,7 @@ static int shred(int dir_fd, const char *name, struct sr_err *err)
                : sr_err_errno(err, SR_IO, errno, "remove %s", name);
 }
 
-int sr_subject_file_tidy(struct sr_store *store, struct sr_err *err)
+int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
 {
     struct sr_subject_file *file = &store->subject_file;
     char kept[32];
@@ -285,7 +285,7 @@ int sr_subject_file_tidy(struct sr_store *store, struct sr_err *err)
     sr_gauge_set(&store->metrics.subjects, (int64_t)subjects);
     sr_gauge_set(&store->metrics.subjects_bytes, (int64_t)bytes);
     int status = SR_OK;
-    if (file->point.epoch == 0 || file->is_alone || store->options.is_read_only) {
+    if (file->point.epoch == 0 || file->old_files_removed || store->options.is_read_only) {
         return SR_OK;
     }
     /* A process that was killed may have left a commit that can be read, but is not on disk. */
@@ -309,8 +309,8 @@ int sr_subject_file_tidy(struct sr_store *store, struct sr_err *err)
         }
     }
     closedir(dir);
-    file->is_alone = status == SR_OK;
-    if (file->is_alone) {
+    file->old_files_removed = status == SR_OK;
+    if (file->old_files_removed) {
         sr_subjects_destroy(store->subjects, file->point.epoch);
     }
     return status;

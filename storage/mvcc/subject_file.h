@@ -25,8 +25,8 @@ struct sr_subject_file {
     struct sr_subjects_point point;
     uint64_t number;
     uint64_t bytes;
-    uint64_t begun_ns; /* when it was begun, or read */
-    bool is_alone;     /* earlier files are gone */
+    uint64_t started_ns; /* when it was begun, or read */
+    bool old_files_removed;     /* earlier files are gone */
 };
 
 /* Any thread: what @txn says of the file. Without subjects, @ret stays unchanged. */
@@ -41,6 +41,6 @@ int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjec
 void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_file *file);
 /* Destroy the files and the keys that the durable state no longer has, and set the metrics.
  * SR_NO_SPACE, SR_IO. */
-int sr_subject_file_tidy(struct sr_store *store, struct sr_err *err);
+int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err);
 
 #endif

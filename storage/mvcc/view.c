@@ -100,7 +100,7 @@ static int renew(struct sr_view *view, struct sr_err *err)
     return sr_lmdb_failed(status, "renew view", err);
 }
 
-static void take_tables(struct sr_view *view, bool writer)
+static void acquire_tables(struct sr_view *view, bool writer)
 {
     struct sr_store *store = view->store;
     struct sr_memtable **tables = view->tables;
@@ -143,7 +143,7 @@ int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
     sr_check(!sr_view_is_open(view));
     sr_lmdb_enter(&store->lmdb);
     for (;;) {
-        take_tables(view, writer);
+        acquire_tables(view, writer);
         int status = renew(view, err);
         if (status != SR_OK) {
             release_tables(view);

@@ -69,14 +69,14 @@ size_t sr_txn_read_held_bytes(const struct sr_txn_read *read);
 
 /* The weight of a transaction that writes: how many names its compares and ranges would look at
  * now. The node checks this before it proposes the transaction. */
-struct sr_txn_weight;
+struct sr_txn_cost;
 
-/* @request is valid; it must stay valid until sr_txn_weight_free. */
-struct sr_txn_weight *sr_txn_weight_new(const Etcdserverpb__TxnRequest *request);
-void sr_txn_weight_free(struct sr_txn_weight *weight); /* NULL is fine */
-/* As sr_range_step. SR_API_TXN_TOO_LONG: it would look at more than SR_TXN_WORK_MAX names.
+/* @request is valid; it must stay valid until sr_txn_cost_free. */
+struct sr_txn_cost *sr_txn_cost_new(const Etcdserverpb__TxnRequest *request);
+void sr_txn_cost_free(struct sr_txn_cost *cost); /* NULL is fine */
+/* As sr_range_step. SR_API_TXN_TOO_LONG: it would look at more than SR_TXN_COST_MAX names.
  * SR_REJECTED: it exceeds SR_BUDGET_WRITE_KEYS, and @err has the text for the client. */
-int sr_txn_weight_step(struct sr_txn_weight *weight, struct sr_view *view, size_t work_max,
+int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work_max,
                        enum sr_api_error *ret_error, struct sr_err *err);
 /* Whether @request looks at more than single keys. Only then it needs weighing. */
 bool sr_txn_has_intervals(const Etcdserverpb__TxnRequest *request);

@@ -39,10 +39,10 @@ struct sr_view *sr_writer_view(struct sr_store *store)
     return view;
 }
 
-void sr_writer_expect(struct sr_store *store, const struct sr_bytes *keys, size_t count)
+void sr_writer_prefetch(struct sr_store *store, const struct sr_bytes *keys, size_t count)
 {
     if (count > 1 && sr_view_is_open(sr_writer_view(store))) {
-        sr_memtables_expect(store->writer->tables, SR_TABLES, keys, count);
+        sr_memtables_prefetch_keys(store->writer->tables, SR_TABLES, keys, count);
     }
 }
 
@@ -52,7 +52,7 @@ static struct sr_lookup *slot_of(const struct sr_store *store, const struct sr_i
     return &store->lookups[sr_get_u32(name->bytes + name->encrypted_name_size - 4) % LOOKUPS];
 }
 
-void sr_writer_look_up(struct sr_store *store, struct sr_bytes key)
+void sr_writer_prefetch_lookup(struct sr_store *store, struct sr_bytes key)
 {
     struct sr_view *view = sr_writer_view(store);
     struct sr_version version = {0};
@@ -89,14 +89,14 @@ int sr_writer_search(struct sr_store *store, struct sr_idx_key *name,
                         (struct sr_bytes){name->bytes, name->encrypted_name_size})) {
         return sr_view_search(store->writer, name, INT64_MAX, ret_version);
     }
-    sr_count(&store->metrics.found_ahead, 1);
+    sr_count(&store->metrics.prefetch_lookups, 1);
     if (lookup->status == SR_OK) {
         *ret_version = lookup->version;
     }
     return lookup->status;
 }
 
-bool sr_store_wants_look_ahead(const struct sr_store *store)
+bool sr_store_wants_prefetch(const struct sr_store *store)
 {
     return atomic_load_explicit(&store->last_searches, memory_order_relaxed) >= SEARCHES_MIN;
 }

@@ -15,8 +15,8 @@
 #define SALT_AT         (SR_RAFTLOG_PREAMBLE_BYTES - SR_SALT_BYTES)
 #define MAC_AT          (SR_RAFTLOG_FRAME_HEADER - SR_AEAD_TAG_BYTES)
 #define POSITION_BYTES     16
-#define END_MARK        UINT32_C(0x53524e44)
-#define END_MARK_BYTES  4
+#define END_MARKER        UINT32_C(0x53524e44)
+#define END_MARKER_BYTES  4
 
 /* ---- Preambles ---- */
 
@@ -124,8 +124,8 @@ int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
     sr_put_u64(at, header->number);
     sr_put_u64(at + 8, header->next_index);
     sr_put_u64(at + 16, header->size);
-    sr_put_u64(at + 24, header->before_end);
-    memcpy(at + 32, header->before_tag, SR_AEAD_TAG_BYTES);
+    sr_put_u64(at + 24, header->prev_end);
+    memcpy(at + 32, header->prev_tag, SR_AEAD_TAG_BYTES);
     uint64_t counter = sr_aead_next_counter(aead);
     sr_check(counter == 0); /* opening relies on it */
     int status = sr_aead_encrypt(aead, SR_DOMAIN_FRAME, counter, out, SEGMENT_TAG_AT, "", 0,
@@ -157,8 +157,8 @@ int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity
     ret->number = sr_get_u64(at);
     ret->next_index = sr_get_u64(at + 8);
     ret->size = sr_get_u64(at + 16);
-    ret->before_end = sr_get_u64(at + 24);
-    memcpy(ret->before_tag, at + 32, SR_AEAD_TAG_BYTES);
+    ret->prev_end = sr_get_u64(at + 24);
+    memcpy(ret->prev_tag, at + 32, SR_AEAD_TAG_BYTES);
     memcpy(ret->tag, in + SEGMENT_TAG_AT, SR_AEAD_TAG_BYTES);
     *ret_aead = aead;
     return SR_OK;
@@ -168,14 +168,14 @@ int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity
 
 size_t sr_raftlog_frame_bytes(size_t body)
 {
-    size_t bytes = SR_RAFTLOG_FRAME_HEADER + body + SR_AEAD_TAG_BYTES + END_MARK_BYTES;
+    size_t bytes = SR_RAFTLOG_FRAME_HEADER + body + SR_AEAD_TAG_BYTES + END_MARKER_BYTES;
     return (bytes + SR_RAFTLOG_SECTOR - 1) / SR_RAFTLOG_SECTOR * SR_RAFTLOG_SECTOR;
 }
 
 size_t sr_raftlog_body_bytes(size_t entries)
 {
     return sr_raftlog_frame_bytes(sr_padded_size(entries)) - SR_RAFTLOG_FRAME_HEADER -
-           SR_AEAD_TAG_BYTES - END_MARK_BYTES;
+           SR_AEAD_TAG_BYTES - END_MARKER_BYTES;
 }
 
 /* Build the additional authenticated data: @size bytes of the header, and its place. */
@@ -213,7 +213,7 @@ int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
     sr_put_u64(out + 16, frame->first_index);
     sr_put_u64(out + 24, frame->truncate_from);
     sr_put_u64(out + 32, frame->counter);
-    memcpy(out + 40, frame->before, SR_AEAD_TAG_BYTES);
+    memcpy(out + 40, frame->prev_tag, SR_AEAD_TAG_BYTES);
     size_t size = frame_aad(out, MAC_AT, position, aad);
     int status =
         sr_aead_encrypt(aead, SR_DOMAIN_FRAME, frame->counter, aad, size, "", 0, out + MAC_AT, err);
@@ -228,7 +228,7 @@ int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
     }
     size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_AEAD_TAG_BYTES;
     memset(out + used, 0, total - used);
-    sr_put_u32(out + total - END_MARK_BYTES, END_MARK);
+    sr_put_u32(out + total - END_MARKER_BYTES, END_MARKER);
     memcpy(ret_tag, ciphertext + frame->body, SR_AEAD_TAG_BYTES);
     return SR_OK;
 }
@@ -259,7 +259,7 @@ int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_fram
     ret->first_index = sr_get_u64(in + 16);
     ret->truncate_from = sr_get_u64(in + 24);
     ret->counter = counter;
-    memcpy(ret->before, in + 40, SR_AEAD_TAG_BYTES);
+    memcpy(ret->prev_tag, in + 40, SR_AEAD_TAG_BYTES);
     return SR_OK;
 }
 
@@ -272,8 +272,8 @@ int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
     size_t total = sr_raftlog_frame_bytes(frame->body);
     size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_AEAD_TAG_BYTES;
 
-    if (!sr_raftlog_is_zero(bytes + used, total - END_MARK_BYTES - used) ||
-        sr_get_u32(bytes + total - END_MARK_BYTES) != END_MARK) {
+    if (!sr_raftlog_is_zero(bytes + used, total - END_MARKER_BYTES - used) ||
+        sr_get_u32(bytes + total - END_MARKER_BYTES) != END_MARKER) {
         return sr_err_set(err, SR_CORRUPT, "the end of the frame is damaged");
     }
     memcpy(ret_tag, ciphertext + frame->body, SR_AEAD_TAG_BYTES);

@@ -71,8 +71,8 @@ struct sr_raftlog_segment_header {
     uint64_t number;
     uint64_t next_index;
     uint64_t size; /* of the file */
-    uint64_t before_end;
-    uint8_t before_tag[SR_AEAD_TAG_BYTES];
+    uint64_t prev_end;
+    uint8_t prev_tag[SR_AEAD_TAG_BYTES];
     uint8_t tag[SR_AEAD_TAG_BYTES]; /* filled by seal and open */
 };
 
@@ -90,7 +90,7 @@ struct sr_raftlog_frame {
     uint64_t first_index;
     uint64_t truncate_from; /* 0: nothing is void */
     uint64_t counter;
-    uint8_t before[SR_AEAD_TAG_BYTES];
+    uint8_t prev_tag[SR_AEAD_TAG_BYTES];
 };
 
 /* Where a frame is. The frame's authentication covers this. */
@@ -255,7 +255,7 @@ struct sr_raftlog {
     atomic_uint_fast64_t cut_number;      /* this segment is to end early */
     uint64_t prepared_size;
     int prepared_fd;
-    atomic_bool prepares_slowly; /* nobody waits for the segment, or for the thread that makes it */
+    atomic_bool is_prepare_throttled; /* nobody waits for the segment, or for the thread that makes it */
 
     pthread_mutex_t release_mutex;
     pthread_mutex_t metadata_mutex;
@@ -287,7 +287,7 @@ int sr_raftlog_usable(const struct sr_raftlog *log, struct sr_err *err);
 
 void sr_raftlog_reader_init(struct sr_raftlog_reader *reader);
 /* Drop the open segment, its key and the decrypted frame. */
-void sr_raftlog_reader_forget(struct sr_raftlog_reader *reader);
+void sr_raftlog_reader_reset(struct sr_raftlog_reader *reader);
 void sr_raftlog_reader_close(struct sr_raftlog_reader *reader);
 
 /* ---- Segments: storage/raftlog/segment.c ---- */
@@ -297,7 +297,7 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
                               struct sr_err *err);
 /* Start writing to segment @number in the file @fd, which this function takes over. It updates the
  * header, the vote file, the index and the writer. @fresh: all earlier segments are void. */
-int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t size, int fd,
+int sr_raftlog_segment_start(struct sr_raftlog *log, uint64_t number, uint64_t size, int fd,
                              bool fresh, struct sr_err *err);
 /* Whether the next frame goes to a new segment, even if it fits into this one. */
 bool sr_raftlog_segment_ends_early(struct sr_raftlog *log);
@@ -310,7 +310,7 @@ int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, 
 int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err *err);
 int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err);
 /* Start an epoch for the votes that this process writes. */
-int sr_raftlog_vote_begin(struct sr_raftlog *log, struct sr_err *err);
+int sr_raftlog_vote_start(struct sr_raftlog *log, struct sr_err *err);
 /* Write log->vote to the next slot and sync it. The caller holds the vote mutex. */
 int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err);
 
@@ -350,6 +350,6 @@ int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, 
 int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftlog_scan *ret,
                         struct sr_err *err);
 /* Read unread segments until the index knows for sure where @entry is. Any thread. */
-int sr_raftlog_old_reach(struct sr_raftlog *log, uint64_t entry, struct sr_err *err);
+int sr_raftlog_old_load(struct sr_raftlog *log, uint64_t entry, struct sr_err *err);
 
 #endif

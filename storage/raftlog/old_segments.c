@@ -32,7 +32,7 @@ static int read_successor(struct sr_raftlog *log, uint64_t number,
 {
     int status = in_segment(sr_raftlog_scan_header(log, number + 1, ret, err), number + 1, err);
 
-    if (status == SR_OK && ret->before_end < SR_RAFTLOG_SECTOR) {
+    if (status == SR_OK && ret->prev_end < SR_RAFTLOG_SECTOR) {
         return sr_err_set(err, SR_CORRUPT, "segment %llu does not continue one",
                           (unsigned long long)number + 1);
     }
@@ -48,8 +48,8 @@ int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, 
     if (status != SR_OK) {
         return status;
     }
-    status = sr_raftlog_scan_segment(log, index, number, next.before_end, ret, err);
-    if (status == SR_OK && (memcmp(ret->tag, next.before_tag, sizeof(ret->tag)) != 0 ||
+    status = sr_raftlog_scan_segment(log, index, number, next.prev_end, ret, err);
+    if (status == SR_OK && (memcmp(ret->tag, next.prev_tag, sizeof(ret->tag)) != 0 ||
                             next.next_index != index->last_index + 1)) {
         status = sr_err_set(err, SR_CORRUPT, "its end is not what its successor saw");
     }
@@ -58,7 +58,7 @@ int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, 
 
 /* ---- Leaving one unread ---- */
 
-static int read_size(struct sr_raftlog *log, uint64_t number, uint64_t least, uint64_t *ret_size,
+static int read_size(struct sr_raftlog *log, uint64_t number, uint64_t min_size, uint64_t *ret_size,
                      struct sr_err *err)
 {
     char name[SR_RAFTLOG_NAME_BYTES];
@@ -69,7 +69,7 @@ static int read_size(struct sr_raftlog *log, uint64_t number, uint64_t least, ui
         return sr_err_errno(err, SR_IO, errno, "stat");
     }
     *ret_size = (uint64_t)info.st_size;
-    return *ret_size < least ? sr_err_set(err, SR_CORRUPT, "cut off") : SR_OK;
+    return *ret_size < min_size ? sr_err_set(err, SR_CORRUPT, "cut off") : SR_OK;
 }
 
 int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftlog_scan *ret,
@@ -84,7 +84,7 @@ int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftl
     }
     status = sr_raftlog_scan_header(log, number, &ret->header, err);
     if (status == SR_OK) {
-        status = read_size(log, number, next.before_end, &ret->size, err);
+        status = read_size(log, number, next.prev_end, &ret->size, err);
     }
     if (status != SR_OK) {
         return in_segment(status, number, err);
@@ -154,7 +154,7 @@ static uint64_t next_needed(struct sr_raftlog *log, uint64_t entry)
     return number;
 }
 
-int sr_raftlog_old_reach(struct sr_raftlog *log, uint64_t entry, struct sr_err *err)
+int sr_raftlog_old_load(struct sr_raftlog *log, uint64_t entry, struct sr_err *err)
 {
     uint64_t number = 0;
     uint64_t bytes = 0;

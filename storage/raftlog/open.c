@@ -44,7 +44,7 @@ struct found {
 
 /* Whether old segment @number is left for later. The oldest never is: only its frames tell where
  * the log begins. */
-static bool can_wait(const struct sr_raftlog *log, uint64_t number)
+static bool can_defer(const struct sr_raftlog *log, uint64_t number)
 {
     return log->check_bytes_max != 0 && number != log->vote.oldest &&
            log->vote.newest - number >= log->check_bytes_max / log->segment_bytes;
@@ -61,7 +61,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
         if (status != SR_OK) {
             sr_err_prefix(err, "segment %llu", (unsigned long long)number);
         }
-    } else if (can_wait(log, number)) {
+    } else if (can_defer(log, number)) {
         status = sr_raftlog_old_skip(log, number, &scan, err);
     } else {
         status = sr_raftlog_old_scan(log, &log->index, number, &scan, err);
@@ -79,7 +79,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
 }
 
 /* Files that the vote file does not know. */
-static int check_strangers(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
+static int check_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                            struct sr_err *err)
 {
     for (size_t i = 0; i < listing->count; i++) {
@@ -112,7 +112,7 @@ static int check_all(struct sr_raftlog *log, const struct sr_raftlog_listing *li
     if (!found->vote && listing->count > 0) {
         return sr_err_set(err, SR_CORRUPT, "the vote file is missing, but there are segments");
     }
-    status = check_strangers(log, listing, err);
+    status = check_unknown_segments(log, listing, err);
     for (uint64_t number = vote->oldest; status == SR_OK && number != 0 && number <= vote->newest;
          number++) {
         status = check_segment(log, number, found, err);
@@ -126,7 +126,7 @@ static int check_all(struct sr_raftlog *log, const struct sr_raftlog_listing *li
 
 /* ---- Beginning ---- */
 
-static int delete_strangers(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
+static int delete_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                             struct sr_err *err)
 {
     int status = SR_OK;
@@ -158,8 +158,8 @@ static int reuse_segment(struct sr_raftlog *log, const struct found *found, int 
     sr_check(last->number == log->vote.newest && last->ref_count == 0);
     sr_free(last->refs);
     log->index.count--;
-    log->writer.end = found->newest.header.before_end;
-    memcpy(log->writer.tag, found->newest.header.before_tag, sizeof(log->writer.tag));
+    log->writer.end = found->newest.header.prev_end;
+    memcpy(log->writer.tag, found->newest.header.prev_tag, sizeof(log->writer.tag));
     sr_raftlog_make_direct(log, fd);
     *ret_fd = fd;
     return SR_OK;
@@ -197,7 +197,7 @@ static void trim(struct sr_raftlog *log, uint64_t number, const struct sr_raftlo
     close(fd);
 }
 
-static int begin_log(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
+static int start_log(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                      const struct found *found, struct sr_err *err)
 {
     uint64_t newest = log->vote.newest;
@@ -207,12 +207,12 @@ static int begin_log(struct sr_raftlog *log, const struct sr_raftlog_listing *li
         newest != 0 && found->newest.end == SR_RAFTLOG_SECTOR && found->newest.dropped == 0;
     int fd = -1;
 
-    int status = delete_strangers(log, listing, err);
+    int status = delete_unknown_segments(log, listing, err);
     if (status == SR_OK && log->vote_fd < 0) {
         status = sr_raftlog_vote_create(log, err);
     }
     if (status == SR_OK) {
-        status = sr_raftlog_vote_begin(log, err);
+        status = sr_raftlog_vote_start(log, err);
     }
     if (status != SR_OK) {
         return status;
@@ -232,7 +232,7 @@ static int begin_log(struct sr_raftlog *log, const struct sr_raftlog_listing *li
     if (newest == 0) {
         log->vote.oldest = number;
     }
-    status = sr_raftlog_segment_begin(log, number, size, fd, newest == 0, err);
+    status = sr_raftlog_segment_start(log, number, size, fd, newest == 0, err);
     if (status != SR_OK) {
         close(fd);
         return status;
@@ -305,7 +305,7 @@ int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog 
         status = check_all(log, &listing, &found, err);
     }
     if (status == SR_OK && !options->is_read_only) {
-        status = begin_log(log, &listing, &found, err);
+        status = start_log(log, &listing, &found, err);
     }
     sr_free(listing.numbers);
     if (status != SR_OK) {

@@ -128,7 +128,7 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
     sr_check(writer->end % SR_RAFTLOG_SECTOR == 0 && bytes <= writer->size - writer->end);
     struct sr_raftlog_frame_pos position = {.number = writer->number, .offset = writer->end};
     uint8_t *ciphertext = sr_raftlog_aligned(&log->frame, bytes);
-    memcpy(frame->before, writer->tag, sizeof(frame->before));
+    memcpy(frame->prev_tag, writer->tag, sizeof(frame->prev_tag));
     status = sr_raftlog_frame_encrypt(writer->aead, position, frame, entries, ciphertext, tag, err);
     if (status != SR_OK) {
         return status;
@@ -215,7 +215,7 @@ int sr_raftlog_sync(struct sr_raftlog *log, struct sr_err *err)
     return status;
 }
 
-uint64_t sr_raftlog_waits_ms(const struct sr_raftlog *log)
+uint64_t sr_raftlog_stall_ms(const struct sr_raftlog *log)
 {
     uint64_t sync_ns = atomic_load(&log->sync_since_ns);
     uint64_t vote_ns = atomic_load(&log->vote_since_ns);
@@ -286,7 +286,7 @@ int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, s
     }
     sr_raftlog_unlock(&log->release_mutex);
     if (count > 0) {
-        sr_raftlog_reader_forget(&log->reader);
+        sr_raftlog_reader_reset(&log->reader);
     }
     return status == SR_OK && count < releasable ? SR_AGAIN : status;
 }

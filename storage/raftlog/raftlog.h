@@ -115,10 +115,10 @@ int sr_raftlog_sync(struct sr_raftlog *log, struct sr_err *err);
  * then need not wait for it. Does nothing when a segment is ready. Meant for another thread than
  * the one that syncs. SR_NO_SPACE is harmless, SR_IO is not. */
 int sr_raftlog_prepare(struct sr_raftlog *log, struct sr_err *err);
-/* Without @hurry, sr_raftlog_prepare pauses now and then, so that syncs get their turn at the disk:
+/* Without @urgent, sr_raftlog_prepare pauses now and then, so that syncs get their turn at the disk:
  * only the thread that syncs may say so. Any thread may ask for hurry, and a sync that needs the
  * segment does. */
-void sr_raftlog_hurry(struct sr_raftlog *log, bool hurry);
+void sr_raftlog_set_urgent(struct sr_raftlog *log, bool urgent);
 /* Whether it is time to call sr_raftlog_prepare: the current segment is half full, and no next one
  * is ready. For the thread that syncs. */
 int sr_raftlog_wants_prepare(struct sr_raftlog *log);
@@ -177,7 +177,7 @@ int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err)
 
 /* For how many milliseconds the oldest unfinished write of the log or the vote has been running. 0:
  * no write is running. Any thread. */
-uint64_t sr_raftlog_waits_ms(const struct sr_raftlog *log);
+uint64_t sr_raftlog_stall_ms(const struct sr_raftlog *log);
 /* Bytes that the segments take on disk. Any thread. */
 uint64_t sr_raftlog_disk_bytes(const struct sr_raftlog *log);
 /* Bytes written and syncs since the log was opened, and how long the group writes took, with their

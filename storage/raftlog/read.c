@@ -39,7 +39,7 @@ static bool locate(struct sr_raftlog *log, uint64_t entry, struct location *ret)
     return ref != NULL;
 }
 
-static void forget_segment(struct sr_raftlog_reader *reader)
+static void close_segment(struct sr_raftlog_reader *reader)
 {
     sr_aead_free(reader->aead);
     reader->aead = NULL;
@@ -59,7 +59,7 @@ static int open_segment(struct sr_raftlog *log, const struct location *location,
     if (reader->number == location->number) {
         return SR_OK;
     }
-    forget_segment(reader);
+    close_segment(reader);
     sr_raftlog_segment_name(location->number, name);
     reader->fd = openat(log->dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (reader->fd < 0) {
@@ -70,7 +70,7 @@ static int open_segment(struct sr_raftlog *log, const struct location *location,
     if (status == SR_OK) {
         reader->number = location->number;
     } else {
-        forget_segment(reader);
+        close_segment(reader);
     }
     return status;
 }
@@ -126,7 +126,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
 }
 
 /* Copy entry @index out of the frame in memory. */
-static int pick(struct sr_raftlog_reader *cached, uint64_t index, struct sr_buf *scratch,
+static int copy_entry(struct sr_raftlog_reader *cached, uint64_t index, struct sr_buf *scratch,
                 struct sr_raftlog_entry *ret, struct sr_err *err)
 {
     struct sr_reader reader =
@@ -161,7 +161,7 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
     struct location location;
     int status = sr_raftlog_usable(log, err);
     if (status == SR_OK) {
-        status = sr_raftlog_old_reach(log, index, err);
+        status = sr_raftlog_old_load(log, index, err);
     }
     if (status != SR_OK) {
         return status;
@@ -176,7 +176,7 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
         status = load_frame(log, location.offset, err);
     }
     if (status == SR_OK) {
-        status = pick(&log->reader, index, scratch, ret_entry, err);
+        status = copy_entry(&log->reader, index, scratch, ret_entry, err);
     }
     sr_raftlog_unlock(&log->reader.mutex);
     if (status == SR_NOT_FOUND && locate(log, index, &location)) {
@@ -197,17 +197,17 @@ void sr_raftlog_reader_init(struct sr_raftlog_reader *reader)
     sr_check(pthread_mutex_init(&reader->mutex, NULL) == 0);
 }
 
-void sr_raftlog_reader_forget(struct sr_raftlog_reader *reader)
+void sr_raftlog_reader_reset(struct sr_raftlog_reader *reader)
 {
     sr_raftlog_lock(&reader->mutex);
-    forget_segment(reader);
+    close_segment(reader);
     sr_secret_wipe(reader->bytes.data, reader->bytes.capacity);
     sr_raftlog_unlock(&reader->mutex);
 }
 
 void sr_raftlog_reader_close(struct sr_raftlog_reader *reader)
 {
-    forget_segment(reader);
+    close_segment(reader);
     sr_buf_close(&reader->bytes);
     pthread_mutex_destroy(&reader->mutex);
 }

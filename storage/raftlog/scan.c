@@ -132,7 +132,7 @@ static bool header_never_written(const struct scan *scan, uint64_t offset)
 }
 
 /* How many bytes, in whole sectors, from @offset to the last byte that is not zero. */
-static uint64_t remains(const struct scan *scan, uint64_t offset)
+static uint64_t torn_bytes(const struct scan *scan, uint64_t offset)
 {
     uint64_t end = scan->size;
     while (end > offset && scan->bytes[end - 1] == 0) {
@@ -166,7 +166,7 @@ static int accept_frame(struct scan *scan, struct sr_raftlog_scan *found,
     struct sr_raftlog_index *index = scan->index;
     uint64_t next = frame->truncate_from != 0 ? frame->truncate_from : index->last_index + 1;
 
-    if (memcmp(frame->before, found->tag, sizeof(frame->before)) != 0) {
+    if (memcmp(frame->prev_tag, found->tag, sizeof(frame->prev_tag)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "it does not follow the frame before");
     }
     if (next > index->last_index + 1 || (frame->count > 0 && frame->first_index != next)) {
@@ -197,7 +197,7 @@ static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
         if (!rest_is_zero(scan, found->end + total)) {
             return sr_err_set(err, SR_CORRUPT, "incomplete, and not the last one");
         }
-        found->dropped = remains(scan, found->end);
+        found->dropped = torn_bytes(scan, found->end);
         *ret_more = false;
         return SR_OK;
     }
@@ -227,7 +227,7 @@ static int scan_frame(struct scan *scan, struct sr_raftlog_scan *found, bool new
         if (!header_never_written(scan, found->end)) {
             return sr_err_set(err, SR_CORRUPT, "a frame is missing before others");
         }
-        found->dropped = remains(scan, found->end);
+        found->dropped = torn_bytes(scan, found->end);
         *ret_more = false;
         return SR_OK;
     }

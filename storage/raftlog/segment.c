@@ -38,9 +38,9 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
     const uint8_t *zeros = memset(sr_raftlog_aligned(&buffer, ZEROS_BYTES), 0, ZEROS_BYTES);
     int status = SR_OK;
     for (uint64_t at = 0; at < size && status == SR_OK; at += ZEROS_BYTES) {
-        size_t part = size - at < ZEROS_BYTES ? (size_t)(size - at) : ZEROS_BYTES;
-        status = sr_raftlog_write_file(log, fd, zeros, part, at, "zeros", err);
-        if (log->is_direct && atomic_load(&log->prepares_slowly)) {
+        size_t chunk = size - at < ZEROS_BYTES ? (size_t)(size - at) : ZEROS_BYTES;
+        status = sr_raftlog_write_file(log, fd, zeros, chunk, at, "zeros", err);
+        if (log->is_direct && atomic_load(&log->is_prepare_throttled)) {
             (void)sr_clock_sleep(ZEROS_PAUSE_MS, NULL);
         }
     }
@@ -112,7 +112,7 @@ static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header
 }
 
 /* Store segment @number in the vote file as the newest; with @fresh, as the oldest too. */
-static int record(struct sr_raftlog *log, uint64_t number, bool fresh, struct sr_err *err)
+static int store_newest(struct sr_raftlog *log, uint64_t number, bool fresh, struct sr_err *err)
 {
     sr_raftlog_lock(&log->vote_mutex);
     log->vote.newest = number;
@@ -124,7 +124,7 @@ static int record(struct sr_raftlog *log, uint64_t number, bool fresh, struct sr
     return status;
 }
 
-int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t size, int fd,
+int sr_raftlog_segment_start(struct sr_raftlog *log, uint64_t number, uint64_t size, int fd,
                              bool fresh, struct sr_err *err)
 {
     sr_check(fd >= 0 && fd != log->writer.fd); /* the writer's file is closed below */
@@ -134,12 +134,12 @@ int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t s
 
     header.next_index = log->index.last_index + 1; /* only this thread changes it */
     if (!fresh) {
-        header.before_end = writer->end;
-        memcpy(header.before_tag, writer->tag, sizeof(header.before_tag));
+        header.prev_end = writer->end;
+        memcpy(header.prev_tag, writer->tag, sizeof(header.prev_tag));
     }
     int status = write_header(log, &header, fd, &aead, err);
     if (status == SR_OK) {
-        status = record(log, number, fresh, err);
+        status = store_newest(log, number, fresh, err);
     }
     if (status != SR_OK) {
         sr_aead_free(aead);
@@ -195,14 +195,14 @@ static int take_segment(struct sr_raftlog *log, uint64_t size, int *ret_fd, uint
 int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, struct sr_err *err)
 {
     uint64_t size = log->segment_bytes;
-    uint64_t least = (bytes + (uint64_t)2 * SR_RAFTLOG_SECTOR + 4095) / 4096 * 4096;
+    uint64_t min_size = (bytes + (uint64_t)2 * SR_RAFTLOG_SECTOR + 4095) / 4096 * 4096;
     int fd = -1;
 
-    sr_raftlog_hurry(log, true);
+    sr_raftlog_set_urgent(log, true);
     sr_raftlog_lock(&log->prepare_mutex);
-    int status = take_segment(log, size > least ? size : least, &fd, &size, err);
+    int status = take_segment(log, size > min_size ? size : min_size, &fd, &size, err);
     if (status == SR_OK) {
-        status = sr_raftlog_segment_begin(log, next_number(log), size, fd, fresh, err);
+        status = sr_raftlog_segment_start(log, next_number(log), size, fd, fresh, err);
         if (status != SR_OK) {
             close(fd);
         }
@@ -239,9 +239,9 @@ int sr_raftlog_wants_prepare(struct sr_raftlog *log)
             atomic_load(&log->cut_number) == log->writer.number);
 }
 
-void sr_raftlog_hurry(struct sr_raftlog *log, bool hurry)
+void sr_raftlog_set_urgent(struct sr_raftlog *log, bool urgent)
 {
-    atomic_store(&log->prepares_slowly, !hurry);
+    atomic_store(&log->is_prepare_throttled, !urgent);
 }
 
 bool sr_raftlog_segment_ends_early(struct sr_raftlog *log)

@@ -164,7 +164,7 @@ int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err)
     return status;
 }
 
-int sr_raftlog_vote_begin(struct sr_raftlog *log, struct sr_err *err)
+int sr_raftlog_vote_start(struct sr_raftlog *log, struct sr_err *err)
 {
     sr_check(log->vote_aead == NULL);
     return sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, log->vote_preamble,

@@ -16,7 +16,7 @@
 #include "storage/snapshot/requests.h"
 
 /* How many events one view may look at. */
-#define SLICE_EVENTS 20000
+#define BATCH_EVENTS 20000
 
 /* Whether @version comes directly after @position, with no revision missing in between. */
 static bool follows(const struct sr_snapshot_position *position, const struct sr_version *version)
@@ -67,7 +67,7 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
     if (reader->chunk.size == 0) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);
     }
-    for (unsigned i = 0; status == SR_OK && i < SLICE_EVENTS; i++) {
+    for (unsigned i = 0; status == SR_OK && i < BATCH_EVENTS; i++) {
         status = sr_event_read(&events, after->revision, after->sub, &event, err);
         if (status == SR_OK && event.version.mod_revision > last) {
             status = SR_NOT_FOUND;
@@ -85,7 +85,7 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
 }
 
 /* Fill the chunk with versions. SR_NOT_FOUND: it is complete. */
-static int fill_slice(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
+static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
     struct sr_store *store = reader->store;
@@ -155,7 +155,7 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
     case STEP_VERSIONS:
     case STEP_REQUESTS:
         while (status == SR_OK) {
-            status = fill_slice(reader, after, err);
+            status = fill_batch(reader, after, err);
         }
         return status == SR_NOT_FOUND ? SR_OK : status;
     default:

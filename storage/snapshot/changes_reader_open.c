@@ -114,7 +114,7 @@ static void select_markers(struct sr_incremental_reader *reader, const struct sr
 static bool has_feature_level(struct sr_store *store, unsigned level)
 {
     struct sr_system_record *cluster = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
-    bool supported = cluster == NULL || cluster->cached[SR_CLUSTER_LEVEL] >= level;
+    bool supported = cluster == NULL || cluster->cached[SR_CLUSTER_FEATURE_LEVEL] >= level;
     sr_system_record_unref(cluster);
     return supported;
 }

@@ -32,7 +32,7 @@ _Static_assert(SR_BATCH_BYTES_MAX <= SR_SNAPSHOT_CHUNK_BYTES_MAX, "a chunk holds
 /* The flags of the parts that the header has. */
 static uint32_t flags_of(const struct sr_snapshot_header *header)
 {
-    uint32_t flags = header->state.requests.runs ? SR_SNAPSHOT_FLAG_CLOCK : 0;
+    uint32_t flags = header->state.requests.is_running ? SR_SNAPSHOT_FLAG_CLOCK : 0;
     flags |= header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
     flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
     flags |= header->state.subjects.epoch > 0 ? SR_SNAPSHOT_FLAG_SUBJECTS : 0;
@@ -104,7 +104,7 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
     sr_buf_append_u16(out, state->configuration_size);
     sr_buf_append(out, state->configuration, state->configuration_size);
     pack_system_records(header, out);
-    if (state->requests.runs) {
+    if (state->requests.is_running) {
         sr_request_clock_pack(&state->requests, sr_buf_extend(out, SR_REQUEST_CLOCK_BYTES));
     }
     if (state->leases_granted > 0) {
@@ -150,8 +150,8 @@ static bool is_valid(const struct sr_snapshot_header *header)
            state->revision >= 1 && state->revision < SR_SNAPSHOT_END &&
            state->compact_revision >= -1 && state->compact_revision <= state->revision &&
            header->request_count <=
-               (state->requests.runs ? SR_TIMED_REQUESTS_MAX : SR_REMEMBERED_REQUESTS_MAX) &&
-           (!state->requests.runs || header->request_first == state->requests.first) &&
+               (state->requests.is_running ? SR_DEDUP_TIMED_ENTRIES_MAX : SR_DEDUP_ENTRIES_MAX) &&
+           (!state->requests.is_running || header->request_first == state->requests.first) &&
            header->request_first <= UINT64_MAX - header->request_count &&
            header->lease_count <= state->leases_granted && header->lease_count <= SR_LEASES_MAX;
 }
@@ -246,7 +246,7 @@ int sr_snapshot_content_add(uint8_t content[SR_SNAPSHOT_HASH_BYTES], uint64_t nu
 
 /* ---- Records ---- */
 
-void sr_snapshot_request_pack(const struct sr_remembered *item, struct sr_buf *chunk)
+void sr_snapshot_request_pack(const struct sr_dedup_entry *item, struct sr_buf *chunk)
 {
     size_t offset;
 
@@ -257,7 +257,7 @@ void sr_snapshot_request_pack(const struct sr_remembered *item, struct sr_buf *c
     sr_put_u32(chunk->data + offset - 4, (uint32_t)(chunk->size - offset));
 }
 
-int sr_snapshot_request_read(struct sr_reader *reader, struct sr_remembered **ret,
+int sr_snapshot_request_read(struct sr_reader *reader, struct sr_dedup_entry **ret,
                              struct sr_err *err)
 {
     uint64_t number = sr_read_u64(reader);

@@ -85,9 +85,9 @@ int sr_snapshot_id(struct sr_bytes header, uint8_t ret_id[SR_SNAPSHOT_ID_BYTES],
 int sr_snapshot_content_add(uint8_t content[SR_SNAPSHOT_HASH_BYTES], uint64_t number,
                             struct sr_bytes data, struct sr_err *err);
 
-void sr_snapshot_request_pack(const struct sr_remembered *item, struct sr_buf *chunk);
+void sr_snapshot_request_pack(const struct sr_dedup_entry *item, struct sr_buf *chunk);
 /* Release *@ret with sr_free. */
-int sr_snapshot_request_read(struct sr_reader *reader, struct sr_remembered **ret,
+int sr_snapshot_request_read(struct sr_reader *reader, struct sr_dedup_entry **ret,
                              struct sr_err *err);
 
 struct sr_snapshot_version {

@@ -18,7 +18,7 @@
 #include "storage/snapshot/requests.h"
 
 /* How many events one view may look at. */
-#define SLICE_EVENTS 20000
+#define BATCH_EVENTS 20000
 
 static int fill_requests(struct sr_snapshot_reader *reader, struct sr_view *view,
                          struct sr_snapshot_position *after, struct sr_err *err)
@@ -127,7 +127,7 @@ static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view
     struct sr_event event;
     int status = SR_OK;
 
-    for (unsigned i = 0; status == SR_OK && i < SLICE_EVENTS; i++) {
+    for (unsigned i = 0; status == SR_OK && i < BATCH_EVENTS; i++) {
         status = sr_event_read(&events, after->revision, after->sub, &event, err);
         if (status == SR_OK && event.version.mod_revision > reader->state.revision) {
             status = SR_NOT_FOUND;
@@ -150,7 +150,7 @@ static int check_pin(const struct sr_snapshot_reader *reader, struct sr_err *err
 }
 
 /* Fill the chunk with versions. SR_NOT_FOUND: it is complete. */
-static int fill_slice(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
+static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
     struct sr_store *store = reader->store;
@@ -184,13 +184,13 @@ static int fill_slice(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
 static int fill_subjects(struct sr_snapshot_reader *reader, uint64_t chunk, struct sr_err *err)
 {
     struct sr_subjects_point point = reader->state.subjects;
-    uint64_t piece =
+    uint64_t fragment =
         chunk - 1 - sr_snapshot_lease_chunks(reader->leases.size / sizeof(struct sr_lease));
-    if (point.epoch == 0 || piece > point.rows / SR_SUBJECT_PIECE_ROWS) {
+    if (point.epoch == 0 || fragment > point.rows / SR_SUBJECT_CHUNK_ROWS) {
         return SR_NOT_FOUND;
     }
     sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
-    return sr_subjects_pack(reader->store->subjects, point, (uint32_t)piece * SR_SUBJECT_PIECE_ROWS,
+    return sr_subjects_pack(reader->store->subjects, point, (uint32_t)fragment * SR_SUBJECT_CHUNK_ROWS,
                             &reader->chunk, err);
 }
 
@@ -218,7 +218,7 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
         return keys;
     }
     while (status == SR_OK) {
-        status = fill_slice(reader, after, err);
+        status = fill_batch(reader, after, err);
     }
     if (status != SR_NOT_FOUND) {
         return status;

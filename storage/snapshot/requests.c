@@ -11,7 +11,7 @@
 static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *number, uint64_t end,
                         struct sr_buf *chunk, struct sr_err *err)
 {
-    struct sr_remembered *item = NULL;
+    struct sr_dedup_entry *item = NULL;
     uint8_t bytes[SR_REQUEST_KEY_BYTES];
     MDB_val key;
     MDB_val encrypted;
@@ -57,7 +57,7 @@ int sr_snapshot_requests_add(struct sr_store *store, struct sr_view *view, uint6
 static int find_requests(struct sr_view *view, MDB_cursor *cursor, int64_t first, int64_t until,
                          uint64_t *ret_first, uint64_t *ret_end, struct sr_err *err)
 {
-    struct sr_remembered *item = NULL;
+    struct sr_dedup_entry *item = NULL;
     int64_t revision = INT64_MAX;
     uint64_t number = 0;
     MDB_val key;
@@ -145,15 +145,15 @@ int sr_snapshot_requests_retained(struct sr_store *store, struct sr_view *view,
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status;
     }
-    if (clock->runs) { /* what is forgotten may not be removed yet */
+    if (clock->is_running) { /* what is forgotten may not be removed yet */
         *ret_count = last < clock->first ? 0 : last - clock->first + 1;
         return SR_OK;
     }
     *ret_first = first;
     *ret_count = last - first + 1;
-    if (*ret_count > SR_REMEMBERED_REQUESTS_MAX) {
-        *ret_first += *ret_count - SR_REMEMBERED_REQUESTS_MAX;
-        *ret_count = SR_REMEMBERED_REQUESTS_MAX;
+    if (*ret_count > SR_DEDUP_ENTRIES_MAX) {
+        *ret_first += *ret_count - SR_DEDUP_ENTRIES_MAX;
+        *ret_count = SR_DEDUP_ENTRIES_MAX;
     }
     return SR_OK;
 }

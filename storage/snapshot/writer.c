@@ -58,9 +58,9 @@ static int put_header(struct sr_snapshot_writer *writer, struct sr_bytes data, s
     if (status == SR_OK) {
         status = sr_snapshot_id(data, writer->position.id, err);
     }
-    if (status == SR_OK && writer->point.state.requests.runs) {
+    if (status == SR_OK && writer->point.state.requests.is_running) {
         writer->store->apply.requests = writer->point.state.requests;
-        sr_requests_begin(writer->store);
+        sr_requests_start(writer->store);
     }
     writer->store->apply.audit.base = writer->point.state.audit.base;
     writer->store->apply.audit.head = writer->point.state.audit.base;
@@ -91,7 +91,7 @@ static int put_requests(struct sr_snapshot_writer *writer, struct sr_reader *rea
                         struct sr_err *err)
 {
     struct sr_snapshot_position *position = &writer->position;
-    struct sr_remembered *item = NULL;
+    struct sr_dedup_entry *item = NULL;
     int status = SR_OK;
 
     while (status == SR_OK && sr_reader_left(reader) > 0) {
@@ -126,7 +126,7 @@ int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_re
         if (block.end.number <= head.number) {
             continue;
         }
-        if (sr_audit_follow(&head, &block, err) != SR_OK) {
+        if (sr_audit_link_advance(&head, &block, err) != SR_OK) {
             return sr_err_prefix(err, "audit log");
         }
         sr_audit_append(writer->store, &block);

@@ -100,7 +100,7 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
         status = sr_snapshot_writer_flush(writer, true, err);
     }
     if (status == SR_OK) {
-        status = sr_store_index_rest(store, err);
+        status = sr_store_drain_index_buffer(store, err);
     }
     if (status == SR_NO_SPACE) {
         return sr_err_prefix(err, "stage an image");

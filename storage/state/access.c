@@ -53,7 +53,7 @@ static void *unpack_system_record(struct sr_arena *arena, const ProtobufCMessage
     return record;
 }
 
-static void forget_ranges(struct sr_access *access)
+static void clear_ranges(struct sr_access *access)
 {
     for (size_t i = 0; access->range_count > 0 && i < access->users->n_users; i++) {
         sr_free(access->rights[i].of[SR_RIGHT_READ].list);
@@ -64,10 +64,10 @@ static void forget_ranges(struct sr_access *access)
     access->range_count = 0;
 }
 
-static void take_users(struct sr_access *access, struct sr_system_record *system_record)
+static void load_users(struct sr_access *access, struct sr_system_record *system_record)
 {
     if (access->rights != NULL) {
-        forget_ranges(access);
+        clear_ranges(access);
         sr_free(access->rights);
     }
     sr_system_record_unref(access->users_record);
@@ -88,7 +88,7 @@ static int compare_tokens(const void *a, const void *b)
 }
 
 /* Sessions that were there before keep the date of their last use. Both lists are sorted. */
-static void keep_uses(struct sr_user_session *sessions, size_t count,
+static void preserve_last_used(struct sr_user_session *sessions, size_t count,
                       const struct sr_user_session *before, size_t before_count)
 {
     size_t at = 0;
@@ -103,7 +103,7 @@ static void keep_uses(struct sr_user_session *sessions, size_t count,
     }
 }
 
-static void take_sessions(struct sr_access *access, struct sr_system_record *system_record)
+static void load_sessions(struct sr_access *access, struct sr_system_record *system_record)
 {
     struct sr_arena before = access->sessions_arena;
     access->sessions_arena = (struct sr_arena){0};
@@ -117,7 +117,7 @@ static void take_sessions(struct sr_access *access, struct sr_system_record *sys
         sessions[i].used_ms = record->sessions[i]->used_ms;
         by_token[i] = &sessions[i];
     }
-    keep_uses(sessions, record->n_sessions, access->sessions, access->session_count);
+    preserve_last_used(sessions, record->n_sessions, access->sessions, access->session_count);
     qsort(by_token, record->n_sessions, sizeof(struct sr_user_session *), compare_tokens);
     sr_free(access->sessions);
     sr_free(access->by_token);
@@ -134,8 +134,8 @@ static void take_sessions(struct sr_access *access, struct sr_system_record *sys
 struct sr_access *sr_access_new(void)
 {
     struct sr_access *access = sr_zalloc(sizeof(*access));
-    take_users(access, NULL);
-    take_sessions(access, NULL);
+    load_users(access, NULL);
+    load_sessions(access, NULL);
     return access;
 }
 
@@ -144,7 +144,7 @@ void sr_access_free(struct sr_access *access)
     if (access == NULL) {
         return;
     }
-    forget_ranges(access);
+    clear_ranges(access);
     sr_free(access->rights);
     sr_free(access->sessions);
     sr_free(access->by_token);
@@ -155,14 +155,14 @@ void sr_access_free(struct sr_access *access)
     sr_free(access);
 }
 
-bool sr_access_take(struct sr_access *access, struct sr_system_record *users, struct sr_system_record *sessions)
+bool sr_access_update(struct sr_access *access, struct sr_system_record *users, struct sr_system_record *sessions)
 {
     bool changed = users != access->users_record;
     if (changed) {
-        take_users(access, users);
+        load_users(access, users);
     }
     if (sessions != access->sessions_record) {
-        take_sessions(access, sessions);
+        load_sessions(access, sessions);
     }
     return changed;
 }
@@ -172,7 +172,7 @@ static uint64_t epoch_of(const struct sr_system_record *system_record)
     return system_record == NULL ? 0 : system_record->epoch;
 }
 
-bool sr_access_catch_up(struct sr_access *access, struct sr_store *store)
+bool sr_access_refresh(struct sr_access *access, struct sr_store *store)
 {
     if (atomic_load(&store->record_epochs[SR_SYSTEM_USERS]) == epoch_of(access->users_record) &&
         atomic_load(&store->record_epochs[SR_SYSTEM_SESSIONS]) == epoch_of(access->sessions_record)) {
@@ -180,7 +180,7 @@ bool sr_access_catch_up(struct sr_access *access, struct sr_store *store)
     }
     struct sr_system_record *users = sr_system_record_published(store, SR_SYSTEM_USERS);
     struct sr_system_record *sessions = sr_system_record_published(store, SR_SYSTEM_SESSIONS);
-    bool changed = sr_access_take(access, users, sessions);
+    bool changed = sr_access_update(access, users, sessions);
     sr_system_record_unref(users);
     sr_system_record_unref(sessions);
     return changed;
@@ -277,7 +277,7 @@ static struct sr_bytes bytes_of(ProtobufCBinaryData data)
     return (struct sr_bytes){data.data, data.len};
 }
 
-static bool gives(const Authpb__Permission *permission, enum sr_right right)
+static bool grants(const Authpb__Permission *permission, enum sr_right right)
 {
     return permission->permtype == AUTHPB__PERMISSION__TYPE__READWRITE ||
            permission->permtype == (right == SR_RIGHT_READ ? AUTHPB__PERMISSION__TYPE__READ
@@ -310,7 +310,7 @@ static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_
         *successor += permission->key.len + 1;
         for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
             struct sr_key_ranges *ranges = &rights->of[right];
-            if (gives(permission, right)) {
+            if (grants(permission, right)) {
                 ranges->list[ranges->count++] = range;
             }
         }
@@ -323,7 +323,7 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     size_t bytes = 0;
     size_t count = count_permissions(access, user, &bytes);
     if (access->range_count + count + 1 > RANGES_MAX) {
-        forget_ranges(access);
+        clear_ranges(access);
     }
     access->range_count += count + 1;
     rights->is_ready = true;

@@ -23,10 +23,10 @@ bool sr_access_permits_put(struct sr_access *access, const char *user,
                            const Etcdserverpb__PutRequest *request)
 {
     struct sr_bytes key = bytes_of(request->key);
-    const struct sr_bytes alone = {0};
+    const struct sr_bytes no_range_end = {0};
     return key.size == 0 ||
-           (sr_access_permits(access, user, SR_RIGHT_WRITE, key, alone) &&
-            (!request->prev_kv || sr_access_permits(access, user, SR_RIGHT_READ, key, alone)));
+           (sr_access_permits(access, user, SR_RIGHT_WRITE, key, no_range_end) &&
+            (!request->prev_kv || sr_access_permits(access, user, SR_RIGHT_READ, key, no_range_end)));
 }
 
 bool sr_access_permits_delete(struct sr_access *access, const char *user,
@@ -84,18 +84,18 @@ bool sr_access_permits_txn(struct sr_access *access, const char *user,
 
 /* ---- Commands ---- */
 
-static enum sr_api_error permitted(bool is)
+static enum sr_api_error permitted(bool is_permitted)
 {
-    return is ? SR_API_NONE : SR_API_PERMISSION_DENIED;
+    return is_permitted ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
 /* Changes that a node makes on its own account, when somebody logs in. */
-static bool is_login(const Strongroom__AuthChange *change)
+static bool is_login(const Strongroom__AuthChange *command)
 {
-    return change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
-           change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN ||
-           change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES ||
-           change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
+    return command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
+           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN ||
+           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES ||
+           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
 }
 
 static bool is_for_administrators(const Strongroom__Command *command)

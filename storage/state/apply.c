@@ -30,59 +30,59 @@
 #include "storage/state/cluster_record.h"
 #include "storage/state/lease_access.h"
 
-struct sr_applying *sr_applying_of(struct sr_store *store)
+struct sr_apply_context *sr_apply_context_of(struct sr_store *store)
 {
-    if (store->applying == NULL) {
-        store->applying = sr_zalloc(sizeof(*store->applying));
-        store->applying->hash = sr_statehash_new();
-        store->applying->access = sr_access_new();
-        sr_arena_init(&store->applying->arena, SR_APPLY_UNPACK_BYTES_MAX);
+    if (store->apply_context == NULL) {
+        store->apply_context = sr_zalloc(sizeof(*store->apply_context));
+        store->apply_context->hash = sr_statehash_new();
+        store->apply_context->access = sr_access_new();
+        sr_arena_init(&store->apply_context->arena, SR_APPLY_UNPACK_BYTES_MAX);
     }
-    return store->applying;
+    return store->apply_context;
 }
 
-static void drop_outcomes(struct sr_applying *applying)
+static void drop_outcomes(struct sr_apply_context *context)
 {
-    for (size_t i = 0; i < applying->outcome_count; i++) {
-        sr_buf_close(&applying->outcomes[i].body);
+    for (size_t i = 0; i < context->outcome_count; i++) {
+        sr_buf_close(&context->outcomes[i].body);
     }
-    applying->outcome_count = 0;
-    applying->body_bytes = 0;
+    context->outcome_count = 0;
+    context->body_bytes = 0;
 }
 
-void sr_applying_free(struct sr_applying *applying)
+void sr_apply_context_free(struct sr_apply_context *context)
 {
-    if (applying == NULL) {
+    if (context == NULL) {
         return;
     }
-    drop_outcomes(applying);
-    sr_arena_close(&applying->arena);
-    sr_statehash_free(applying->hash);
-    sr_access_free(applying->access);
-    sr_audit_description_close(&applying->audit.description);
-    sr_buf_wipe(&applying->audit.builder.bytes);
-    sr_free(applying->outcomes);
-    sr_free(applying);
+    drop_outcomes(context);
+    sr_arena_close(&context->arena);
+    sr_statehash_free(context->hash);
+    sr_access_free(context->access);
+    sr_audit_description_close(&context->audit.description);
+    sr_buf_wipe(&context->audit.builder.bytes);
+    sr_free(context->outcomes);
+    sr_free(context);
 }
 
-static void keep_outcome(struct sr_applying *applying, const struct sr_outcome *outcome)
+static void keep_outcome(struct sr_apply_context *context, const struct sr_outcome *outcome)
 {
-    if (applying->outcome_count == applying->outcome_capacity) {
-        applying->outcome_capacity =
-            applying->outcome_capacity == 0 ? 64 : applying->outcome_capacity * 2;
-        applying->outcomes =
-            sr_realloc(applying->outcomes, applying->outcome_capacity * sizeof(*outcome));
+    if (context->outcome_count == context->outcome_capacity) {
+        context->outcome_capacity =
+            context->outcome_capacity == 0 ? 64 : context->outcome_capacity * 2;
+        context->outcomes =
+            sr_realloc(context->outcomes, context->outcome_capacity * sizeof(*outcome));
     }
-    applying->outcomes[applying->outcome_count++] = *outcome;
-    applying->body_bytes += outcome->body.size;
+    context->outcomes[context->outcome_count++] = *outcome;
+    context->body_bytes += outcome->body.size;
 }
 
 static int apply_command(struct sr_store *store, const Strongroom__Command *command, uint64_t term,
                          const struct sr_outcome_sink *sink, struct sr_err *err)
 {
-    struct sr_applying *applying = store->applying;
+    struct sr_apply_context *context = store->apply_context;
     const struct sr_system_record *cluster = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    if (cluster != NULL && cluster->cached[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_TRUST) {
+    if (cluster != NULL && cluster->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_TRUST) {
         sr_requests_tick(store, command->wall_ms);
     }
     bool wanted = sink != NULL && sink->wanted(sink->arg, command->origin);
@@ -94,7 +94,7 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
         status = sr_audit_after(store, command, outcome.error, err);
     }
     if (status == SR_OK && wanted) {
-        keep_outcome(applying, &outcome);
+        keep_outcome(context, &outcome);
     } else {
         sr_buf_close(&outcome.body);
     }
@@ -115,11 +115,11 @@ static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
 static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t term,
                         const struct sr_outcome_sink *sink, struct sr_err *err)
 {
-    const Strongroom__Command *command = sr_command_unpack(&store->applying->arena, packed, err);
+    const Strongroom__Command *command = sr_command_unpack(&store->apply_context->arena, packed, err);
     int status = command == NULL ? err->status : apply_command(store, command, term, sink, err);
-    sr_arena_reset(&store->applying->arena);
+    sr_arena_reset(&store->apply_context->arena);
     if (command == NULL && status == SR_INVALID) {
-        sr_count(&store->metrics.passed_over, 1);
+        sr_count(&store->metrics.apply_skipped, 1);
         return SR_OK;
     }
     return status;
@@ -127,23 +127,23 @@ static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t
 
 /* Apply the puts that come next in @batch, and one other command if that ends them. The store
  * hears the keys of the puts first. */
-static int apply_some(struct sr_store *store, struct sr_batch_reader *batch,
+static int apply_next_commands(struct sr_store *store, struct sr_batch_reader *batch,
                       const struct sr_outcome_sink *sink, struct sr_err *err)
 {
-    struct sr_put_command puts[SR_EXPECTED_MAX];
-    struct sr_bytes keys[SR_EXPECTED_MAX];
+    struct sr_put_command puts[SR_PREFETCH_KEYS_MAX];
+    struct sr_bytes keys[SR_PREFETCH_KEYS_MAX];
     struct sr_bytes packed;
     bool is_put = true;
     size_t count = 0;
     int status = SR_OK;
-    while (is_put && count < SR_EXPECTED_MAX && sr_batch_next(batch, &packed)) {
+    while (is_put && count < SR_PREFETCH_KEYS_MAX && sr_batch_next(batch, &packed)) {
         is_put = sr_put_command_unpack(packed, &puts[count]);
         if (is_put) {
             keys[count] = sr_bytes_from(puts[count].put.key);
             count++;
         }
     }
-    sr_writer_expect(store, keys, count);
+    sr_writer_prefetch(store, keys, count);
     for (size_t i = 0; status == SR_OK && i < count; i++) {
         status = apply_command(store, &puts[i].command, batch->term, sink, err);
     }
@@ -159,7 +159,7 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
         status = enter_term(store, batch.term, err);
     }
     while (status == SR_OK && batch.left > 0) {
-        status = apply_some(store, &batch, sink, err);
+        status = apply_next_commands(store, &batch, sink, err);
     }
     return status == SR_OK ? sr_audit_end_block(store, err) : status;
 }
@@ -169,8 +169,8 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
 static int fail_store(struct sr_store *store, uint64_t index, struct sr_err *local,
                       struct sr_err *err)
 {
-    if (store->applying != NULL) {
-        drop_outcomes(store->applying);
+    if (store->apply_context != NULL) {
+        drop_outcomes(store->apply_context);
     }
     (void)sr_err_prefix(local, "apply entry %llu", (unsigned long long)index);
     if (local->status == SR_NO_SPACE || local->status == SR_LIMIT ||
@@ -202,7 +202,7 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
         return status;
     }
     uint64_t start_ns = sr_clock_monotonic_ns();
-    struct sr_applying *applying = sr_applying_of(store);
+    struct sr_apply_context *context = sr_apply_context_of(store);
     struct sr_err local = {0};
     status = apply_batch(store, data, size, sink, &local);
     if (status != SR_OK) {
@@ -210,10 +210,10 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
     }
     sr_store_publish(store, index);
     sr_histogram_observe(&store->metrics.apply_duration, sr_clock_monotonic_ns() - start_ns);
-    for (size_t i = 0; i < applying->outcome_count; i++) {
-        sink->deliver(sink->arg, &applying->outcomes[i]);
+    for (size_t i = 0; i < context->outcome_count; i++) {
+        sink->deliver(sink->arg, &context->outcomes[i]);
     }
-    drop_outcomes(applying);
+    drop_outcomes(context);
     return SR_OK;
 }
 
@@ -253,7 +253,7 @@ int sr_store_apply_configuration(struct sr_store *store, uint64_t index, uint64_
     return SR_OK;
 }
 
-void sr_store_look_ahead(struct sr_store *store, const uint8_t *data, size_t size)
+void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size)
 {
     struct sr_batch_reader batch;
     struct sr_put_command put;
@@ -264,7 +264,7 @@ void sr_store_look_ahead(struct sr_store *store, const uint8_t *data, size_t siz
     }
     while (sr_batch_next(&batch, &packed)) {
         if (sr_put_command_unpack(packed, &put)) {
-            sr_writer_look_up(store, sr_bytes_from(put.put.key));
+            sr_writer_prefetch_lookup(store, sr_bytes_from(put.put.key));
         }
     }
     sr_view_end(store->writer);

@@ -12,10 +12,10 @@
 #include "storage/state/erasure_record.h"
 
 /* What the apply thread keeps between entries. */
-struct sr_applying {
+struct sr_apply_context {
     struct sr_arena arena; /* one command, unpacked */
     struct sr_statehash *hash;
-    struct sr_auditing audit;
+    struct sr_audit_context audit;
     struct sr_subject_patterns patterns;
     struct sr_access *access;    /* who may do what, at this point of the log */
     struct sr_outcome *outcomes; /* wanted ones of the entry, until it is visible */
@@ -25,7 +25,7 @@ struct sr_applying {
 };
 
 /* store->applying, which the first call allocates. */
-struct sr_applying *sr_applying_of(struct sr_store *store);
+struct sr_apply_context *sr_apply_context_of(struct sr_store *store);
 
 /* ---- execute.c ---- */
 

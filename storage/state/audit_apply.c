@@ -32,17 +32,17 @@ static bool has_cached_flag(const struct sr_store *store, unsigned field)
 
 int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
 {
-    struct sr_applying *applying = store->applying;
-    if (applying->audit.builder.count == 0) {
+    struct sr_apply_context *context = store->apply_context;
+    if (context->audit.builder.count == 0) {
         return SR_OK;
     }
     struct sr_audit_block block = sr_audit_builder_finish(
-        &applying->audit.builder, &store->apply.audit.head, sr_audit_salt_key(store));
+        &context->audit.builder, &store->apply.audit.head, sr_audit_salt_key(store));
     sr_audit_append(store, &block);
-    sr_statehash_begin(applying->hash, store->apply.hash, store->apply.revision);
-    sr_statehash_system_record(applying->hash, EVENT_BLOCK,
+    sr_statehash_begin(context->hash, store->apply.hash, store->apply.revision);
+    sr_statehash_system_record(context->hash, EVENT_BLOCK,
                       (struct sr_bytes){block.end.hash, SR_AUDIT_HASH_BYTES});
-    return sr_statehash_end(applying->hash, store->apply.hash, err);
+    return sr_statehash_end(context->hash, store->apply.hash, err);
 }
 
 int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err)
@@ -55,7 +55,7 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
     entry->revision = (uint64_t)store->apply.revision;
     for (;;) {
         *keys = sr_audit_keys_take(&rest, SR_AUDIT_FIELD_BYTES_MAX);
-        if (sr_audit_builder_add(&store->applying->audit.builder, entry)) {
+        if (sr_audit_builder_add(&store->apply_context->audit.builder, entry)) {
             status = sr_audit_end_block(store, err);
         }
         if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {
@@ -70,19 +70,19 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
 
 void sr_audit_before(struct sr_store *store)
 {
-    struct sr_auditing *audit = &store->applying->audit;
-    audit->is_on = has_cached_flag(store, SR_AUDIT_ENABLED);
-    audit->is_silent = false;
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    audit->is_enabled = has_cached_flag(store, SR_AUDIT_ENABLED);
+    audit->skip_entry = false;
     sr_audit_description_clear(&audit->description);
 }
 
 /* An entry for an incremental backup would make the next one due. Only full ones date an entry of
  * the catalogue. */
-static bool is_routine_backup(const Strongroom__BackupChange *change)
+static bool is_routine_backup(const Strongroom__BackupChange *command)
 {
-    switch (change->change_case) {
+    switch (command->change_case) {
     case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
-        return !change->complete->sets_entry_time;
+        return !command->complete->sets_entry_time;
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:
@@ -117,13 +117,13 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     }
 }
 
-static void take_note(const Strongroom__V1__AuditEvent *note, struct sr_bytes *fields)
+static void fill_from_event(const Strongroom__V1__AuditEvent *event, struct sr_bytes *fields)
 {
-    fields[SR_AUDIT_OPERATION] = sr_bytes_of(note->operation);
-    fields[SR_AUDIT_USER] = sr_bytes_of(note->user);
-    fields[SR_AUDIT_OUTCOME] = sr_bytes_of(note->outcome);
-    fields[SR_AUDIT_DETAIL] = (struct sr_bytes){note->detail.data, note->detail.len};
-    fields[SR_AUDIT_KEYS] = (struct sr_bytes){note->keys.data, note->keys.len};
+    fields[SR_AUDIT_OPERATION] = sr_bytes_of(event->operation);
+    fields[SR_AUDIT_USER] = sr_bytes_of(event->user);
+    fields[SR_AUDIT_OUTCOME] = sr_bytes_of(event->outcome);
+    fields[SR_AUDIT_DETAIL] = (struct sr_bytes){event->detail.data, event->detail.len};
+    fields[SR_AUDIT_KEYS] = (struct sr_bytes){event->keys.data, event->keys.len};
 }
 
 static void describe_command(struct sr_audit_description *description,
@@ -157,13 +157,13 @@ static bool is_rejected_early(enum sr_api_error error)
            error == SR_API_NO_SPACE || error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS;
 }
 
-static void take_command(struct sr_audit_description *description,
+static void fill_from_command(struct sr_audit_description *description,
                          const Strongroom__Command *command, enum sr_api_error error,
                          struct sr_bytes *fields)
 {
     describe_command(description, command, error);
     if (is_rejected_early(error) &&
-        sr_audit_keys_shorten(&description->keys, REJECTED_KEYS_BYTES_MAX)) {
+        sr_audit_keys_truncate(&description->keys, REJECTED_KEYS_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
@@ -178,11 +178,11 @@ static void take_command(struct sr_audit_description *description,
     fields[SR_AUDIT_KEYS] = content_of(&description->keys);
 }
 
-void sr_audit_repeated(struct sr_store *store, const struct sr_outcome *first)
+void sr_audit_duplicate(struct sr_store *store, const struct sr_outcome *first)
 {
     static const char operation[] = "repeated";
-    struct sr_auditing *audit = &store->applying->audit;
-    audit->is_silent = first->body.size == 0;
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    audit->skip_entry = first->body.size == 0;
     sr_buf_append(&audit->description.operation, operation, sizeof(operation) - 1);
     sr_audit_detail(&audit->description, "first_revision", "%" PRId64, first->revision);
 }
@@ -190,8 +190,8 @@ void sr_audit_repeated(struct sr_store *store, const struct sr_outcome *first)
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err)
 {
-    struct sr_auditing *audit = &store->applying->audit;
-    if ((!audit->is_on && !has_cached_flag(store, SR_AUDIT_ENABLED)) || audit->is_silent ||
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    if ((!audit->is_enabled && !has_cached_flag(store, SR_AUDIT_ENABLED)) || audit->skip_entry ||
         is_routine(command, audit->description.keys.size > 0)) {
         return SR_OK;
     }
@@ -206,9 +206,9 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     entry.fields[SR_AUDIT_ADDRESS] = sr_read_bytes(&client, sr_reader_left(&client));
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT &&
         command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
-        take_note(command->audit->event, entry.fields);
+        fill_from_event(command->audit->event, entry.fields);
     } else {
-        take_command(&audit->description, command, error, entry.fields);
+        fill_from_command(&audit->description, command, error, entry.fields);
     }
     return sr_audit_add_entry(store, &entry, err);
 }

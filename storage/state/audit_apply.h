@@ -15,9 +15,9 @@
 enum { SR_AUDIT_ENABLED, SR_AUDIT_RESTORED };
 
 /* All zeros at first. */
-struct sr_auditing {
-    bool is_on;     /* before the command */
-    bool is_silent; /* the command gets no entry: it has one already, or changes nothing */
+struct sr_audit_context {
+    bool is_enabled;     /* before the command */
+    bool skip_entry; /* the command gets no entry: it has one already, or changes nothing */
     struct sr_audit_description description; /* of the command; executing it may add to this */
     struct sr_audit_builder builder;
     uint64_t salt_epoch; /* of the record from which @salt_key was copied */
@@ -32,7 +32,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err);
 
 /* The command gets its @first answer again. That is no write, but the answer may have records. */
-void sr_audit_repeated(struct sr_store *store, const struct sr_outcome *first);
+void sr_audit_duplicate(struct sr_store *store, const struct sr_outcome *first);
 
 /* Add @entry at the current revision. Keys that one entry cannot hold go into further ones. */
 int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err);
@@ -48,8 +48,8 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
 /* The record's salt key. It is valid until the record changes. */
 const uint8_t *sr_audit_salt_key(struct sr_store *store);
 
-/* Execute @change. */
-int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,
+/* Execute @command. */
+int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
                     enum sr_api_error *ret_error, struct sr_err *err);
 
 /* Make the record this cluster's own. It was that of @ret_cluster_id; 0: there was none, and it is

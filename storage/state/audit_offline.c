@@ -44,7 +44,7 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
     }
     struct sr_audit_description description = {0};
     uint64_t from = 0;
-    (void)sr_applying_of(store);
+    (void)sr_apply_context_of(store);
     int status = sr_audit_inherit(store, &from, err);
     sr_buf_append(&description.detail, origin->detail, strlen(origin->detail));
     if (from != 0) {
@@ -67,7 +67,7 @@ int sr_audit_record_deletion(struct sr_store *store, const struct sr_audit_origi
         return SR_OK;
     }
     struct sr_audit_description description = {0};
-    (void)sr_applying_of(store);
+    (void)sr_apply_context_of(store);
     sr_audit_detail(&description, "cause", "%s", cause);
     int status = append(store, origin, "restore.delete", &description.detail, keys, err);
     sr_audit_description_close(&description);

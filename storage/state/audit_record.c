@@ -20,7 +20,7 @@
 
 /* ---- The record ---- */
 
-static int check_level(const struct sr_store *store, struct sr_err *err)
+static int check_feature_level(const struct sr_store *store, struct sr_err *err)
 {
     return store->options.feature_level >= SR_FEATURE_LEVEL_AUDIT
                ? SR_OK
@@ -40,7 +40,7 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
         system_record->cached[SR_AUDIT_RESTORED] = state->cluster_id != store->options.cluster_id;
     }
     sr_audit_state_free(state);
-    return is_valid ? check_level(store, err)
+    return is_valid ? check_feature_level(store, err)
                     : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
 }
 
@@ -75,7 +75,7 @@ void sr_audit_state_free(Strongroom__V1__AuditState *state)
 
 const uint8_t *sr_audit_salt_key(struct sr_store *store)
 {
-    struct sr_auditing *audit = &store->applying->audit;
+    struct sr_audit_context *audit = &store->apply_context->audit;
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
     if (system_record != NULL && system_record->epoch != audit->salt_epoch) {
         Strongroom__V1__AuditState *state = unpack(system_record);
@@ -97,7 +97,7 @@ static int install(struct sr_store *store, Strongroom__V1__AuditState next, stru
         sr_system_record_new((struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
     sr_free(packed);
     sr_check(sr_audit_state_check(store, system_record, err) == SR_OK);
-    return sr_system_record_install(store, store->applying->hash, SR_SYSTEM_AUDIT, system_record, err);
+    return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_AUDIT, system_record, err);
 }
 
 int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err)
@@ -128,21 +128,21 @@ static bool has_prefix(const Strongroom__V1__AuditPolicy *policy, const char *pr
 }
 
 bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
-                              const Strongroom__V1__AuditPolicy *wanted)
+                              const Strongroom__V1__AuditPolicy *requested)
 {
-    bool includes = policy->enabled && policy->retention_ms >= wanted->retention_ms;
-    for (size_t i = 0; includes && i < wanted->n_read_prefixes; i++) {
-        includes = has_prefix(policy, wanted->read_prefixes[i]);
+    bool includes = policy->enabled && policy->retention_ms >= requested->retention_ms;
+    for (size_t i = 0; includes && i < requested->n_read_prefixes; i++) {
+        includes = has_prefix(policy, requested->read_prefixes[i]);
     }
-    return includes || !wanted->enabled;
+    return includes || !requested->enabled;
 }
 
-void sr_audit_report(struct sr_store *store, const Strongroom__V1__AuditPolicy *wanted)
+void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested)
 {
     Strongroom__V1__AuditState *state = sr_store_audit(store);
     sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
-    sr_gauge_set(&store->metrics.audit_lacking, !sr_audit_policy_includes(state->policy, wanted));
+    sr_gauge_set(&store->metrics.audit_policy_incomplete, !sr_audit_policy_includes(state->policy, requested));
     sr_audit_state_free(state);
 }
 
@@ -168,20 +168,20 @@ static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__Aud
 }
 
 static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
-                      const Strongroom__V1__AuditPolicy *wanted, bool extends,
+                      const Strongroom__V1__AuditPolicy *requested, bool extends,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
-    struct sr_auditing *audit = &store->applying->audit;
+    struct sr_audit_context *audit = &store->apply_context->audit;
     char *reads[SR_AUDIT_POLICY_READS_MAX];
     Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
     policy.read_prefixes = reads;
-    if ((extends && !merge(&policy, next.policy)) || !merge(&policy, wanted)) {
+    if ((extends && !merge(&policy, next.policy)) || !merge(&policy, requested)) {
         *ret_error = SR_API_REQUEST_TOO_LARGE;
     }
-    audit->is_silent =
+    audit->skip_entry =
         *ret_error != SR_API_NONE || (sr_audit_policy_includes(next.policy, &policy) &&
                                       sr_audit_policy_includes(&policy, next.policy));
-    if (audit->is_silent) {
+    if (audit->skip_entry) {
         return SR_OK;
     }
     if (!policy.enabled) {
@@ -201,21 +201,21 @@ static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNIN
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_CATALOG];
     Strongroom__BackupCatalog *state =
         system_record == NULL ? NULL : strongroom__backup_catalog__unpack(NULL, system_record->size, system_record->packed);
-    bool is = state != NULL &&
+    bool matches = state != NULL &&
               sr_bytes_equal((struct sr_bytes){state->public_key.data, state->public_key.len},
                              (struct sr_bytes){key, SR_SIGNING_BYTES});
     strongroom__backup_catalog__free_unpacked(state, NULL);
-    return is;
+    return matches;
 }
 
-static bool is_alone(const struct sr_store *store)
+static bool is_single_member(const struct sr_store *store)
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
     Strongroom__Membership *state =
         system_record == NULL ? NULL : strongroom__membership__unpack(NULL, system_record->size, system_record->packed);
-    bool is = state != NULL && state->n_members == 1;
+    bool matches = state != NULL && state->n_members == 1;
     strongroom__membership__free_unpacked(state, NULL);
-    return is;
+    return matches;
 }
 
 static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link, bool *ret,
@@ -254,31 +254,31 @@ static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_
 /* One wrong clock must not wipe out the log. So the first member only says what has expired, and a
  * second one prunes. */
 static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
-                 const Strongroom__V1__AuditPrune *wanted, const struct sr_audit_mark *mark,
+                 const Strongroom__V1__AuditPrune *requested, const struct sr_audit_prune_record *prune_record,
                  struct sr_err *err)
 {
-    if (!is_alone(store) &&
-        (mark->base.number > next.expired || wanted->member_id == next.expired_by)) {
-        next.expired = mark->base.number;
-        next.expired_by = wanted->member_id;
+    if (!is_single_member(store) &&
+        (prune_record->base.number > next.expired || requested->member_id == next.expired_by)) {
+        next.expired = prune_record->base.number;
+        next.expired_by = requested->member_id;
         return install(store, next, err);
     }
-    store->applying->audit.is_silent = false;
-    if (mark->base.number >= store->apply.audit.base.number) {
-        store->apply.audit.base = mark->base;
-        next.prune_record = wanted->prune_record;
+    store->apply_context->audit.skip_entry = false;
+    if (prune_record->base.number >= store->apply.audit.base.number) {
+        store->apply.audit.base = prune_record->base;
+        next.prune_record = requested->prune_record;
     }
-    size_t expired_groups = count_moved(&next, mark->base.number);
+    size_t expired_groups = count_moved(&next, prune_record->base.number);
     next.n_moved -= expired_groups;
     next.moved = next.n_moved > 0 ? next.moved + expired_groups : NULL;
-    next.expiry_record = wanted->prune_record;
+    next.expiry_record = requested->prune_record;
     next.expired = 0;
     return install(store, next, err);
 }
 
 /* A move depends on no clock and loses no entry, so one member decides it. */
 static int move(struct sr_store *store, Strongroom__V1__AuditState next,
-                const Strongroom__V1__AuditPrune *wanted, struct sr_audit_mark *mark,
+                const Strongroom__V1__AuditPrune *requested, struct sr_audit_prune_record *prune_record,
                 struct sr_err *err)
 {
     Strongroom__V1__AuditMoved *groups[MOVED_GROUPS_MAX];
@@ -288,9 +288,9 @@ static int move(struct sr_store *store, Strongroom__V1__AuditState next,
     for (; count < next.n_moved && count < MOVED_GROUPS_MAX; count++) {
         groups[count] = next.moved[count];
     }
-    group.number = mark->base.number;
-    group.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, mark->base.hash};
-    group.newest_ms = wanted->newest_ms;
+    group.number = prune_record->base.number;
+    group.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, prune_record->base.hash};
+    group.newest_ms = requested->newest_ms;
     uint64_t last_ms = count > 0 ? groups[count - 1]->newest_ms : 0;
     if (count == MOVED_GROUPS_MAX ||
         (count > 0 && last_ms / span_ms == group.newest_ms / span_ms)) {
@@ -303,55 +303,55 @@ static int move(struct sr_store *store, Strongroom__V1__AuditState next,
     groups[count] = &group;
     next.moved = groups;
     next.n_moved = count + 1;
-    next.prune_record = wanted->prune_record;
-    store->apply.audit.base = mark->base;
-    store->applying->audit.is_silent = false;
+    next.prune_record = requested->prune_record;
+    store->apply.audit.base = prune_record->base;
+    store->apply_context->audit.skip_entry = false;
     return install(store, next, err);
 }
 
 /* Prune or move. A mark that is invalid or outdated changes nothing. */
 static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditState *state,
-                      const Strongroom__V1__AuditPrune *wanted, bool is_move, struct sr_err *err)
+                      const Strongroom__V1__AuditPrune *requested, bool is_move, struct sr_err *err)
 {
-    struct sr_auditing *audit = &store->applying->audit;
-    struct sr_audit_mark mark;
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    struct sr_audit_prune_record prune_record;
     int status = SR_OK;
     bool is_valid = state->policy->enabled &&
-                    sr_audit_mark_open(wanted->prune_record, &mark, err) == SR_OK &&
-                    is_our_key(store, mark.signer);
-    if (is_valid && mark.base.number > store->apply.audit.base.number) {
-        status = is_on_chain(store, &mark.base, &is_valid, err);
+                    sr_audit_prune_record_open(requested->prune_record, &prune_record, err) == SR_OK &&
+                    is_our_key(store, prune_record.signer);
+    if (is_valid && prune_record.base.number > store->apply.audit.base.number) {
+        status = is_on_chain(store, &prune_record.base, &is_valid, err);
     } else {
-        is_valid = is_valid && !is_move && ends_moved(state, &mark.base);
+        is_valid = is_valid && !is_move && ends_moved(state, &prune_record.base);
     }
-    audit->is_silent = true;
+    audit->skip_entry = true;
     if (status != SR_OK || !is_valid) {
         return status;
     }
-    sr_buf_append(&audit->description.detail, mark.detail, strlen(mark.detail));
-    return is_move ? move(store, *state, wanted, &mark, err)
-                   : prune(store, *state, wanted, &mark, err);
+    sr_buf_append(&audit->description.detail, prune_record.detail, strlen(prune_record.detail));
+    return is_move ? move(store, *state, requested, &prune_record, err)
+                   : prune(store, *state, requested, &prune_record, err);
 }
 
-int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,
+int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
                     enum sr_api_error *ret_error, struct sr_err *err)
 {
-    int status = check_level(store, err);
-    if (status != SR_OK || change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
+    int status = check_feature_level(store, err);
+    if (status != SR_OK || command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
         return status;
     }
     Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
-    if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
-        status = apply_mark(store, state, change->prune, false, err);
-    } else if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
-        status = apply_mark(store, state, change->move, true, err);
+    if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
+        status = apply_mark(store, state, command->prune, false, err);
+    } else if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
+        status = apply_mark(store, state, command->move, true, err);
     } else {
-        bool extends = change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
+        bool extends = command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
         Strongroom__V1__AuditState next = *state;
-        if (next.salt_key.len == 0 && change->random.len == SR_AUDIT_SALT_KEY_BYTES) {
-            next.salt_key = change->random;
+        if (next.salt_key.len == 0 && command->random.len == SR_AUDIT_SALT_KEY_BYTES) {
+            next.salt_key = command->random;
         }
-        status = set_policy(store, next, extends ? change->extend : change->replace, extends,
+        status = set_policy(store, next, extends ? command->extend : command->replace, extends,
                             ret_error, err);
     }
     sr_audit_state_free(state);

@@ -15,12 +15,12 @@
 /* ---- Proofs ---- */
 
 struct builder {
-    Strongroom__V1__AuditCheckpoint said;
+    Strongroom__V1__AuditCheckpoint checkpoint;
     struct sr_audit_link found[SR_AUDIT_LINKS_MAX];
     Strongroom__V1__AuditLink links[SR_AUDIT_LINKS_MAX];
     Strongroom__V1__AuditLink *link_list[SR_AUDIT_LINKS_MAX];
-    Strongroom__RetiredKey former[SR_BACKUP_RETIRED_KEYS_MAX];
-    Strongroom__RetiredKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__RetiredKey previous[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__RetiredKey *previous_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 
 /* The head alone shows that a chain was written anew. Links at even distances show from where. */
@@ -30,11 +30,11 @@ static int add_links(struct builder *builder, struct sr_view *view, struct sr_er
     uint64_t last = cursor.span.base.number;
     uint64_t step = (cursor.span.head.number - last) / SR_AUDIT_LINKS_MAX + 1;
     int status = SR_OK;
-    builder->said.links = builder->link_list;
+    builder->checkpoint.links = builder->link_list;
     for (uint64_t i = 1; status == SR_OK && i <= SR_AUDIT_LINKS_MAX; i++) {
         status = sr_audit_seek(&cursor, cursor.span.base.number + i * step, err);
         if (status == SR_OK && cursor.at.number > last) {
-            size_t at = builder->said.n_links++;
+            size_t at = builder->checkpoint.n_links++;
             last = cursor.at.number;
             builder->found[at] = cursor.at;
             strongroom__v1__audit_link__init(&builder->links[at]);
@@ -48,33 +48,33 @@ static int add_links(struct builder *builder, struct sr_view *view, struct sr_er
     return status;
 }
 
-static int sign_proof(struct sr_store *store, struct builder *builder, struct sr_buf *out,
+static int sign_checkpoint(struct sr_store *store, struct builder *builder, struct sr_buf *out,
                       struct sr_err *err)
 {
     struct sr_backup_secret *secret = NULL;
     Strongroom__BackupCatalog *record = NULL;
     int status = sr_store_backup_secret(store, &secret, err);
     status = status == SR_OK ? sr_store_catalog(store, &record, err) : status;
-    builder->said.retired_keys = builder->former_list;
+    builder->checkpoint.retired_keys = builder->previous_list;
     for (size_t i = 0;
          status == SR_OK && i < record->n_retired_keys &&
          memcmp(record->retired_keys[i]->public_key.data, secret->public_key, SR_SIGNING_BYTES) != 0;
          i++) {
-        strongroom__retired_key__init(&builder->former[i]);
-        builder->former[i].public_key = record->retired_keys[i]->public_key;
-        builder->former[i].signature = record->retired_keys[i]->signature;
-        builder->former_list[builder->said.n_retired_keys++] = &builder->former[i];
+        strongroom__retired_key__init(&builder->previous[i]);
+        builder->previous[i].public_key = record->retired_keys[i]->public_key;
+        builder->previous[i].signature = record->retired_keys[i]->signature;
+        builder->previous_list[builder->checkpoint.n_retired_keys++] = &builder->previous[i];
     }
-    status = status == SR_OK ? sr_audit_proof_sign(&builder->said, secret->signing_seed, out, err)
+    status = status == SR_OK ? sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err)
                              : status;
     strongroom__backup_catalog__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
     return status;
 }
 
-int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err)
+int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err)
 {
-    struct builder builder = {.said = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT};
+    struct builder builder = {.checkpoint = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT};
     Strongroom__V1__AuditState *record = sr_store_audit(store);
     struct sr_view *view = NULL;
     int status = sr_view_open(store, &view, err);
@@ -83,13 +83,13 @@ int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, 
     }
     status = status == SR_OK ? add_links(&builder, view, err) : status;
     sr_view_close(view);
-    if (status == SR_OK && builder.said.n_links > 0) {
-        builder.said.cluster_id = store->options.cluster_id;
-        builder.said.member_id = store->options.member_id;
-        builder.said.time_ms = now_ms;
-        builder.said.prune_record = record->prune_record;
-        builder.said.expiry_record = record->expiry_record;
-        status = sign_proof(store, &builder, out, err);
+    if (status == SR_OK && builder.checkpoint.n_links > 0) {
+        builder.checkpoint.cluster_id = store->options.cluster_id;
+        builder.checkpoint.member_id = store->options.member_id;
+        builder.checkpoint.time_ms = now_ms;
+        builder.checkpoint.prune_record = record->prune_record;
+        builder.checkpoint.expiry_record = record->expiry_record;
+        status = sign_checkpoint(store, &builder, out, err);
     }
     sr_audit_state_free(record);
     return sr_audit_fail_if_corrupt(store, status, err);
@@ -158,7 +158,7 @@ static bool waits_for_moved(const Strongroom__V1__AuditState *record, uint64_t n
     return waits;
 }
 
-int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
                           uint64_t until_max, struct sr_buf *out, struct sr_err *err)
 {
     uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
@@ -180,7 +180,7 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
     if (status == SR_OK && base.number > 0) {
         status = sr_store_backup_secret(store, &secret, err);
         status =
-            status == SR_OK ? sr_audit_mark_sign(&base, secret->signing_seed, out, err) : status;
+            status == SR_OK ? sr_audit_prune_record_sign(&base, secret->signing_seed, out, err) : status;
     }
     sr_backup_secret_free(secret);
     return sr_audit_fail_if_corrupt(store, status, err);

@@ -192,7 +192,7 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
     return status;
 }
 
-static unsigned level_of(const Strongroom__BackupChange *command)
+static unsigned feature_level_of(const Strongroom__BackupChange *command)
 {
     if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
         command->complete->sets_entry_time) {
@@ -217,10 +217,10 @@ int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                     const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err)
 {
-    if (store->options.feature_level < level_of(command)) {
+    if (store->options.feature_level < feature_level_of(command)) {
         return sr_err_set(err, SR_FORMAT,
                           "a command of feature level %u, but this node acts at level %u",
-                          level_of(command), store->options.feature_level);
+                          feature_level_of(command), store->options.feature_level);
     }
     if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_INIT) {
         return apply_init(store, hash, command->init, ret_error, err);

@@ -19,7 +19,7 @@ uint64_t sr_store_membership_epoch(const struct sr_store *store);
 
 /* Any thread: the feature level that a node needs for the record and the leases; 0: there is
  * neither yet. */
-unsigned sr_store_cluster_level(struct sr_store *store);
+unsigned sr_store_required_feature_level(struct sr_store *store);
 
 /* Any thread: a copy of the current record; free it with
  * strongroom__membership__free_unpacked(*ret, NULL). While there is no record, the copy is
@@ -29,7 +29,7 @@ int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, st
 /* The feature level (proto/level.h) at which the cluster acts: the highest that all members of
  * @membership know. Members that have not joined yet do not count. 0: there is no record, or no member
  * has told its level. */
-unsigned sr_cluster_level(const Strongroom__Membership *membership);
+unsigned sr_cluster_feature_level(const Strongroom__Membership *membership);
 
 /* Whether @id belongs to a removed member, and so never comes back. */
 bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t id);

@@ -28,7 +28,7 @@ bool sr_cluster_alarm_is_before(const Strongroom__AlarmInfo *a, const Strongroom
     return a->member_id < b->member_id || (a->member_id == b->member_id && a->alarm < b->alarm);
 }
 
-enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
+enum sr_api_error sr_cluster_raise_alarm(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmInfo *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {
@@ -54,7 +54,7 @@ enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_cluster_clear(struct sr_membership_builder *builder,
+enum sr_api_error sr_cluster_clear_alarm(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmInfo *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {

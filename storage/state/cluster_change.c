@@ -117,11 +117,11 @@ static bool is_valid_initial(const Strongroom__Membership *init)
     return true;
 }
 
-static enum sr_api_error change_init(struct sr_membership_builder *builder,
+static enum sr_api_error apply_init(struct sr_membership_builder *builder,
                                      const Strongroom__Membership *init)
 {
     if (builder->membership.epoch > 0) {
-        return SR_API_CLUSTER_CHANGED;
+        return SR_API_MEMBERSHIP_CHANGED;
     }
     if (!is_valid_initial(init)) {
         return SR_API_MEMBER_INVALID;
@@ -134,7 +134,7 @@ static enum sr_api_error change_init(struct sr_membership_builder *builder,
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_add(struct sr_membership_builder *builder,
+static enum sr_api_error apply_add(struct sr_membership_builder *builder,
                                     const Strongroom__MemberInfo *member)
 {
     const Strongroom__Membership *membership = &builder->membership;
@@ -174,7 +174,7 @@ static void drop_alarms(struct sr_membership_builder *builder, uint64_t member_i
     builder->membership.n_alarms = kept;
 }
 
-static void remember_removed(struct sr_membership_builder *builder, uint64_t id)
+static void record_removed(struct sr_membership_builder *builder, uint64_t id)
 {
     if (builder->membership.n_removed == SR_REMOVED_MAX) {
         memmove(builder->removed, builder->removed + 1, sizeof(builder->removed) - sizeof(uint64_t));
@@ -198,7 +198,7 @@ static void keep_leaving(struct sr_membership_builder *builder, Strongroom__Memb
     builder->leaving[builder->membership.n_leaving++] = member;
 }
 
-static enum sr_api_error change_remove(struct sr_membership_builder *builder, uint64_t id, bool keep)
+static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uint64_t id, bool keep)
 {
     size_t at = find_member(&builder->membership, id);
     if (at == builder->membership.n_members) {
@@ -215,12 +215,12 @@ static enum sr_api_error change_remove(struct sr_membership_builder *builder, ui
         builder->members[at] = builder->members[at + 1];
     }
     drop_alarms(builder, id);
-    remember_removed(builder, id);
+    record_removed(builder, id);
     builder->changed = true;
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_update(struct sr_membership_builder *builder,
+static enum sr_api_error apply_update(struct sr_membership_builder *builder,
                                        const Strongroom__MemberAddress *to)
 {
     if (!edit_member(builder, to->id)) {
@@ -237,7 +237,7 @@ static enum sr_api_error change_update(struct sr_membership_builder *builder,
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_promote(struct sr_membership_builder *builder, uint64_t id)
+static enum sr_api_error apply_promote(struct sr_membership_builder *builder, uint64_t id)
 {
     if (!edit_member(builder, id)) {
         return SR_API_MEMBER_NOT_FOUND;
@@ -263,50 +263,50 @@ static bool same_urls(const Strongroom__MemberInfo *a, const Strongroom__MemberI
     return true;
 }
 
-/* Whether @own speaks for another data directory than the member's. Such a directory does not know
+/* Whether @reported speaks for another data directory than the member's. Such a directory does not know
  * what the member has promised to Raft. */
 static bool is_other_directory(const Strongroom__MemberInfo *member,
-                               const Strongroom__MemberInfo *own)
+                               const Strongroom__MemberInfo *reported)
 {
-    return member->incarnation != 0 && own->incarnation != 0 &&
-           member->incarnation != own->incarnation;
+    return member->incarnation != 0 && reported->incarnation != 0 &&
+           member->incarnation != reported->incarnation;
 }
 
 /* Take over what a node says about itself. Its name never changes, as its certificate has the same
  * name. */
-static enum sr_api_error take_own(struct sr_membership_builder *builder,
-                                  const Strongroom__MemberInfo *own)
+static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
+                                  const Strongroom__MemberInfo *reported)
 {
     Strongroom__MemberInfo *member = &builder->member;
-    if (!sr_is_member(own, false) || own->feature_level == 0 ||
-        (member->name[0] != 0 && strcmp(member->name, own->name) != 0)) {
+    if (!sr_is_member(reported, false) || reported->feature_level == 0 ||
+        (member->name[0] != 0 && strcmp(member->name, reported->name) != 0)) {
         return SR_API_MEMBER_INVALID;
     }
-    if (has_name(&builder->membership, own->id, own->name)) {
+    if (has_name(&builder->membership, reported->id, reported->name)) {
         return SR_API_MEMBER_NAME_EXISTS;
     }
-    if (is_other_directory(member, own)) {
+    if (is_other_directory(member, reported)) {
         return SR_API_MEMBER_CLAIMED;
     }
-    bool first_heard = member->incarnation == 0 && own->incarnation != 0;
-    builder->changed = first_heard || strcmp(member->name, own->name) != 0 ||
-                     strcmp(member->zone, own->zone) != 0 ||
-                     member->feature_level != own->feature_level || member->token_hash.len > 0 ||
-                     !same_urls(member, own);
-    member->name = own->name;
-    member->zone = own->zone;
-    member->n_client_urls = own->n_client_urls;
-    member->client_urls = own->client_urls;
-    member->feature_level = own->feature_level;
+    bool is_first_publish = member->incarnation == 0 && reported->incarnation != 0;
+    builder->changed = is_first_publish || strcmp(member->name, reported->name) != 0 ||
+                     strcmp(member->zone, reported->zone) != 0 ||
+                     member->feature_level != reported->feature_level || member->token_hash.len > 0 ||
+                     !same_urls(member, reported);
+    member->name = reported->name;
+    member->zone = reported->zone;
+    member->n_client_urls = reported->n_client_urls;
+    member->client_urls = reported->client_urls;
+    member->feature_level = reported->feature_level;
     member->token_hash = (ProtobufCBinaryData){0};
-    member->incarnation = first_heard ? own->incarnation : member->incarnation;
+    member->incarnation = is_first_publish ? reported->incarnation : member->incarnation;
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_publish(struct sr_membership_builder *builder,
-                                        const Strongroom__MemberInfo *own)
+static enum sr_api_error apply_publish(struct sr_membership_builder *builder,
+                                        const Strongroom__MemberInfo *reported)
 {
-    return edit_member(builder, own->id) ? take_own(builder, own) : SR_API_MEMBER_NOT_FOUND;
+    return edit_member(builder, reported->id) ? apply_attributes(builder, reported) : SR_API_MEMBER_NOT_FOUND;
 }
 
 static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__MemberInfo *b)
@@ -317,20 +317,20 @@ static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__Member
 
 /* A node takes the place of an added member; only one can. Until it has published itself, it may
  * repeat this request, as the answer may have been lost. */
-static enum sr_api_error change_claim(struct sr_membership_builder *builder,
-                                      const Strongroom__MemberInfo *own)
+static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
+                                      const Strongroom__MemberInfo *reported)
 {
-    if (!edit_member(builder, own->id)) {
+    if (!edit_member(builder, reported->id)) {
         return SR_API_MEMBER_NOT_FOUND;
     }
-    if (own->incarnation != 0) {
+    if (reported->incarnation != 0) {
         return SR_API_MEMBER_INVALID; /* a node without a data directory has none */
     }
     if (builder->member.feature_level > 0) {
-        return same_claim(&builder->member, own) ? SR_API_NONE : SR_API_MEMBER_CLAIMED;
+        return same_claim(&builder->member, reported) ? SR_API_NONE : SR_API_MEMBER_CLAIMED;
     }
-    enum sr_api_error error = take_own(builder, own);
-    builder->member.token_hash = own->token_hash;
+    enum sr_api_error error = apply_attributes(builder, reported);
+    builder->member.token_hash = reported->token_hash;
     return error;
 }
 
@@ -341,23 +341,23 @@ static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
 {
     switch (command->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
-        return change_init(builder, command->init);
+        return apply_init(builder, command->init);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
-        return change_add(builder, command->add);
+        return apply_add(builder, command->add);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
-        return change_remove(builder, command->remove, command->keep_leaving);
+        return apply_remove(builder, command->remove, command->keep_leaving);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
-        return change_update(builder, command->update);
+        return apply_update(builder, command->update);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
-        return change_promote(builder, command->promote);
+        return apply_promote(builder, command->promote);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
-        return change_publish(builder, command->publish);
+        return apply_publish(builder, command->publish);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
-        return change_claim(builder, command->claim);
+        return apply_claim(builder, command->claim);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
-        return sr_cluster_raise(builder, command->raise);
+        return sr_cluster_raise_alarm(builder, command->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
-        return sr_cluster_clear(builder, command->clear);
+        return sr_cluster_clear_alarm(builder, command->clear);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
         builder->changed = builder->membership.restarting != 0 || command->restarting != 0;
@@ -368,17 +368,17 @@ static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
     }
 }
 
-enum sr_api_error sr_cluster_change(const Strongroom__Membership *membership,
+enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
                                     const Strongroom__ClusterChange *command, uint64_t index,
                                     struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
     if (command->expected_epoch != 0 && command->expected_epoch != membership->epoch) {
-        return SR_API_CLUSTER_CHANGED;
+        return SR_API_MEMBERSHIP_CHANGED;
     }
     if (membership->epoch == 0 && command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
         command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
-        return SR_API_CLUSTER_UNKNOWN;
+        return SR_API_MEMBERSHIP_UNKNOWN;
     }
     struct sr_membership_builder builder;
     sr_membership_builder_init(&builder, membership, index);

@@ -15,7 +15,7 @@
 /* Apply @command, from the log entry @index, to @membership. Appends the packed new record to
  * @ret_packed, which must be empty. It stays empty when nothing changes or when the result is an
  * error. */
-enum sr_api_error sr_cluster_change(const Strongroom__Membership *membership,
+enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
                                     const Strongroom__ClusterChange *command, uint64_t index,
                                     struct sr_buf *ret_packed);
 

@@ -32,9 +32,9 @@ void sr_membership_builder_init(struct sr_membership_builder *builder, const Str
                            uint64_t index);
 
 /* Changes of the alarms (cluster_alarms.c). */
-enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
+enum sr_api_error sr_cluster_raise_alarm(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmInfo *alarm);
-enum sr_api_error sr_cluster_clear(struct sr_membership_builder *builder,
+enum sr_api_error sr_cluster_clear_alarm(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmInfo *alarm);
 
 #endif

@@ -71,7 +71,7 @@ int sr_membership_check(const struct sr_store *store, struct sr_system_record *s
     }
     system_record->epoch = membership->epoch;
     system_record->cached[SR_CLUSTER_ALARMS] = alarms_of(membership, store->options.member_id);
-    system_record->cached[SR_CLUSTER_LEVEL] = sr_cluster_level(membership);
+    system_record->cached[SR_CLUSTER_FEATURE_LEVEL] = sr_cluster_feature_level(membership);
     strongroom__membership__free_unpacked(membership, NULL);
     return SR_OK;
 }
@@ -79,14 +79,14 @@ int sr_membership_check(const struct sr_store *store, struct sr_system_record *s
 void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record)
 {
     atomic_store(&store->alarms, system_record->cached[SR_CLUSTER_ALARMS]);
-    atomic_store(&store->lmdb.may_shorten, system_record->cached[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
+    atomic_store(&store->lmdb.may_shorten, system_record->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
 }
 
 void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
 {
     Strongroom__Membership *membership = unpack_untrusted(packed);
     if (membership != NULL) {
-        atomic_store(&store->lmdb.may_shorten, sr_cluster_level(membership) >= SR_FEATURE_LEVEL_SHORT);
+        atomic_store(&store->lmdb.may_shorten, sr_cluster_feature_level(membership) >= SR_FEATURE_LEVEL_SHORT);
         strongroom__membership__free_unpacked(membership, NULL);
     }
 }
@@ -94,7 +94,7 @@ void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
 /* ---- Apply ---- */
 
 /* The state hash covers how the system records changed. Also hash the ones that are in use now. */
-static int note_check(struct sr_store *store, struct sr_statehash *hash, struct sr_err *err)
+static int run_consistency_check(struct sr_store *store, struct sr_statehash *hash, struct sr_err *err)
 {
     struct sr_store_check check = {.index = store->apply.applied_index + 1,
                                    .revision = store->apply.revision};
@@ -143,7 +143,7 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
     Strongroom__Membership *after = NULL;
     sr_check(before != NULL); /* it was unpacked when it was taken over */
     int status = SR_OK;
-    *ret_error = sr_cluster_change(before, command, store->apply.applied_index + 1, &packed);
+    *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
     if (packed.size > 0) {
         status = install_membership(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }
@@ -170,7 +170,7 @@ static bool needs_trust(const Strongroom__Membership *membership)
 }
 
 /* The feature level that a node needs for @command. */
-static unsigned level_of(const Strongroom__ClusterChange *command)
+static unsigned feature_level_of(const Strongroom__ClusterChange *command)
 {
     if (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING) {
         return SR_FEATURE_LEVEL_AUDIT;
@@ -187,13 +187,13 @@ int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                      const Strongroom__ClusterChange *command, struct sr_reply *reply,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
-    if (store->options.feature_level < level_of(command)) {
+    if (store->options.feature_level < feature_level_of(command)) {
         return sr_err_set(err, SR_FORMAT,
                           "a command of feature level %u, but this node acts at level %u",
-                          level_of(command), store->options.feature_level);
+                          feature_level_of(command), store->options.feature_level);
     }
     bool is_check = command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
-    int status = is_check ? note_check(store, hash, err) : SR_OK;
+    int status = is_check ? run_consistency_check(store, hash, err) : SR_OK;
     return status == SR_OK ? update_membership(store, hash, command, reply, ret_error, err) : status;
 }
 
@@ -226,7 +226,7 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
 
 /* ---- Any thread ---- */
 
-unsigned sr_store_cluster_level(struct sr_store *store)
+unsigned sr_store_required_feature_level(struct sr_store *store)
 {
     Strongroom__Membership *membership = NULL;
     unsigned level = 0;
@@ -255,7 +255,7 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
     return false;
 }
 
-unsigned sr_cluster_level(const Strongroom__Membership *membership)
+unsigned sr_cluster_feature_level(const Strongroom__Membership *membership)
 {
     unsigned level = UINT_MAX;
     for (size_t i = 0; i < membership->n_members; i++) {

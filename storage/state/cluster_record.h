@@ -13,7 +13,7 @@
 /* The facts that the part keeps ready. */
 enum {
     SR_CLUSTER_ALARMS, /* SR_ALARM_*, for this member */
-    SR_CLUSTER_LEVEL   /* see sr_cluster_level */
+    SR_CLUSTER_FEATURE_LEVEL   /* see sr_cluster_feature_level */
 };
 
 /* For its row. */

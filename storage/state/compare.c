@@ -120,7 +120,7 @@ static int holds_in_interval(const Etcdserverpb__Compare *compare,
     while (status == SR_OK && holds) {
         struct sr_bytes key;
         struct sr_version version;
-        status = sr_scan_go_on(scan, work, &key, &version, err);
+        status = sr_scan_step(scan, work, &key, &version, err);
         if (status == SR_OK) {
             at->any = true;
             if (is_by_value(compare)) {
@@ -171,7 +171,7 @@ static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compare
                            : status;
 }
 
-int sr_compares_go_on(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn,
+int sr_compares_step(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn,
                       struct sr_view *view, int64_t revision, struct sr_work *work, bool *ret_hold,
                       struct sr_err *err)
 {

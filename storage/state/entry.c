@@ -24,7 +24,7 @@ int sr_entry_apply(struct sr_store *store, uint64_t index, const struct sr_raftl
         return sr_store_apply_empty(store, index, entry->term, err);
     }
     if (!is_batch(entry)) {
-        sr_count(&store->metrics.passed_over, 1);
+        sr_count(&store->metrics.apply_skipped, 1);
         return sr_store_apply_empty(store, index, entry->term, err);
     }
     return sr_store_apply(store, index, entry->data.data, entry->data.size, sink, err);

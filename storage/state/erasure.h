@@ -42,7 +42,7 @@ struct sr_key_holders {
     } list[SR_KEY_HOLDERS_MAX];
     size_t count;
     uint64_t on_members; /* erasures up to this number are done on all members */
-    uint64_t everywhere; /* and up to this one they are complete */
+    uint64_t completed; /* and up to this one they are complete */
 };
 
 /* Find out how far the erasures of @state are. */

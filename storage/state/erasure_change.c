@@ -47,7 +47,7 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
         builder->pending[i] = old->pending[i];
     }
     for (size_t i = 0; i < old->n_previous_clusters; i++) {
-        builder->former[i] = old->previous_clusters[i];
+        builder->previous[i] = old->previous_clusters[i];
     }
     builder->state.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
     for (size_t i = 0; i < old->n_hidden; i++) {
@@ -55,7 +55,7 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
     }
     builder->state.patterns = builder->patterns;
     builder->state.pending = builder->pending;
-    builder->state.previous_clusters = builder->former;
+    builder->state.previous_clusters = builder->previous;
     list_holders(builder, old);
     return builder;
 }
@@ -83,11 +83,11 @@ static bool add_pattern(struct erasure_builder *builder, char *text)
 }
 
 /* The record comes from the cluster that this one was made from. */
-static void adopt(struct erasure_builder *builder)
+static void inherit(struct erasure_builder *builder)
 {
     Strongroom__ErasureState *state = &builder->state;
-    state->n_previous_clusters += state->n_previous_clusters < SR_FORMER_CLUSTERS_MAX;
-    builder->former[state->n_previous_clusters - 1] = state->cluster_id;
+    state->n_previous_clusters += state->n_previous_clusters < SR_PREVIOUS_CLUSTERS_MAX;
+    builder->previous[state->n_previous_clusters - 1] = state->cluster_id;
     state->key_index = 0;
     state->n_members = state->n_targets = 0;
     state->last_compacted = 0; /* its revision may be of another history; a restore compacts */
@@ -107,31 +107,31 @@ static void adopt(struct erasure_builder *builder)
 }
 
 static enum sr_api_error configure(struct erasure_builder *builder,
-                                   const Strongroom__ErasureConfigure *wanted)
+                                   const Strongroom__ErasureConfigure *command)
 {
     Strongroom__ErasureState *state = &builder->state;
     struct sr_store *store = builder->store;
     size_t before = state->n_patterns;
-    if (!erasure_may_advance(builder, wanted->random) || before + wanted->n_patterns == 0) {
+    if (!erasure_may_advance(builder, command->random) || before + command->n_patterns == 0) {
         return SR_API_ERASURE_INVALID;
     }
-    for (size_t i = 0; i < wanted->n_patterns; i++) {
-        if (!sr_erasure_has_pattern(state, wanted->patterns[i]) &&
-            !add_pattern(builder, wanted->patterns[i])) {
+    for (size_t i = 0; i < command->n_patterns; i++) {
+        if (!sr_erasure_has_pattern(state, command->patterns[i]) &&
+            !add_pattern(builder, command->patterns[i])) {
             return SR_API_SUBJECT_PATTERN;
         }
     }
     if (state->epoch == 0) {
-        state->lineage = wanted->lineage;
+        state->lineage = command->lineage;
         state->key_index = store->apply.applied_index + 1;
     } else if (sr_erasure_is_inherited(store, state)) {
-        adopt(builder);
+        inherit(builder);
     } else if (state->n_patterns == before) {
         return SR_API_NONE; /* another member was quicker */
     }
     state->cluster_id = store->options.cluster_id;
     state->key_epoch++;
-    sr_subjects_advance(store->subjects, wanted->random.data);
+    sr_subjects_advance(store->subjects, command->random.data);
     return SR_API_NONE;
 }
 
@@ -161,7 +161,7 @@ static void schedule(struct erasure_builder *builder, uint64_t now_ms)
     }
 }
 
-static enum sr_api_error note_member(struct erasure_builder *builder, Strongroom__ErasureMember *member)
+static enum sr_api_error update_member(struct erasure_builder *builder, Strongroom__ErasureMember *member)
 {
     for (size_t i = 0; i < builder->state.n_members; i++) {
         if (builder->members[i]->id == member->id && member->destroyed <= builder->state.erasures) {
@@ -172,13 +172,13 @@ static enum sr_api_error note_member(struct erasure_builder *builder, Strongroom
     return SR_API_ERASURE_INVALID;
 }
 
-static enum sr_api_error note_target(struct erasure_builder *builder, Strongroom__ErasureTarget *target)
+static enum sr_api_error update_target(struct erasure_builder *builder, Strongroom__ErasureTarget *target)
 {
-    bool is_possible = target->destroyed <= builder->state.erasures &&
+    bool is_valid = target->destroyed <= builder->state.erasures &&
                        target->confirmed <= target->destroyed &&
                        target->key_epoch <= builder->state.key_epoch &&
                        strlen(target->error) <= SR_ERASURE_TEXT_BYTES_MAX;
-    for (size_t i = 0; is_possible && i < builder->state.n_targets; i++) {
+    for (size_t i = 0; is_valid && i < builder->state.n_targets; i++) {
         if (strcmp(builder->targets[i]->name, target->name) == 0) {
             builder->targets[i] = target;
             return SR_API_NONE;
@@ -190,7 +190,7 @@ static enum sr_api_error note_target(struct erasure_builder *builder, Strongroom
 static enum sr_api_error complete(struct erasure_builder *builder, uint64_t number, uint64_t wall_ms)
 {
     Strongroom__ErasureState *state = &builder->state;
-    if (number <= state->completed || number > builder->holders.everywhere) {
+    if (number <= state->completed || number > builder->holders.completed) {
         return SR_API_ERASURE_INVALID;
     }
     state->completed = number;
@@ -223,7 +223,7 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     return sr_system_record_install(store, hash, SR_SYSTEM_ERASURE, system_record, err);
 }
 
-int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *wanted,
+int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err)
 {
@@ -236,23 +236,23 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
     Strongroom__ErasureState *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
     struct erasure_builder *builder = builder_of(store, old);
     int status = SR_OK;
-    if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
-        *ret_error = configure(builder, wanted->configure);
+    if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
+        *ret_error = configure(builder, command->configure);
         if (*ret_error == SR_API_NONE) {
             status = classify_patterns(builder, change, old->n_patterns, err);
         }
     } else if (old->epoch == 0) {
         *ret_error = SR_API_ERASURE_INVALID;
-    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER) {
-        *ret_error = note_member(builder, wanted->member);
-    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET) {
-        *ret_error = note_target(builder, wanted->target);
-    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE) {
-        *ret_error = complete(builder, wanted->complete->number, wall_ms);
-    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE) {
-        schedule(builder, wanted->schedule->checked_ms);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER) {
+        *ret_error = update_member(builder, command->member);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET) {
+        *ret_error = update_target(builder, command->target);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE) {
+        *ret_error = complete(builder, command->complete->number, wall_ms);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE) {
+        schedule(builder, command->schedule->checked_ms);
     } else {
-        status = erasure_request_apply(builder, *change, wanted, wall_ms, reply, ret_error, err);
+        status = erasure_request_apply(builder, *change, command, wall_ms, reply, ret_error, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE) {
         status = install(builder, change->hash, err);

@@ -20,7 +20,7 @@ struct erasure_builder {
     Strongroom__ErasureMember member_copies[SR_KEY_HOLDERS_MAX];
     Strongroom__ErasureTarget *targets[SR_KEY_HOLDERS_MAX];
     Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
-    uint64_t former[SR_FORMER_CLUSTERS_MAX];
+    uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
     Strongroom__HiddenSubject request; /* record.hidden is allocated, with room for this one */
     Strongroom__LegacyErasure legacy;
 };
@@ -33,10 +33,10 @@ static inline bool erasure_may_advance(const struct erasure_builder *builder,
            builder->state.key_epoch == builder->store->apply.subjects.epoch;
 }
 
-/* erasure_request.c: execute @wanted, which is an erase, cancel, confirm, or destroy. Ends the
+/* erasure_request.c: execute @command, which is an erase, cancel, confirm, or destroy. Ends the
  * revision of @change. Fails only if the store fails. */
 int erasure_request_apply(struct erasure_builder *builder, struct sr_change change,
-                          const Strongroom__ErasureChange *wanted, uint64_t wall_ms,
+                          const Strongroom__ErasureChange *command, uint64_t wall_ms,
                           struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
 
 /* erasure_legacy.c: whether the cluster may have had a record below the new pattern @text. */

@@ -21,7 +21,7 @@ static int has_legacy(const struct sr_change *change, const struct sr_interval *
         struct sr_work one_name = {.left = 1, .compacted = change->compact_revision};
         struct sr_bytes key;
         struct sr_version version;
-        status = sr_scan_go_on(scan, &one_name, &key, &version, err);
+        status = sr_scan_step(scan, &one_name, &key, &version, err);
         *ret = status == SR_AGAIN || (status == SR_OK && !version.encrypted);
     }
     sr_scan_close(scan);

@@ -20,7 +20,7 @@
 
 enum { PENDING, PROBLEMS }; /* the facts of the part */
 
-static bool is_possible(const Strongroom__ErasureState *state)
+static bool is_valid(const Strongroom__ErasureState *state)
 {
     for (size_t i = 0; i < state->n_patterns; i++) {
         if (!sr_subject_pattern_is_valid(state->patterns[i]->text)) {
@@ -39,7 +39,7 @@ static bool is_possible(const Strongroom__ErasureState *state)
            state->completed <= state->erasures && state->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
            state->n_pending <= SR_ERASURES_LISTED_MAX &&
            state->n_members + state->n_targets <= SR_KEY_HOLDERS_MAX &&
-           state->n_previous_clusters <= SR_FORMER_CLUSTERS_MAX;
+           state->n_previous_clusters <= SR_PREVIOUS_CLUSTERS_MAX;
 }
 
 static struct sr_hidden *list_hidden(const Strongroom__ErasureState *state)
@@ -70,7 +70,7 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
     const Strongroom__ErasureState *state =
         (const Strongroom__ErasureState *)sr_message_unpack_known(
             &strongroom__erasure_state__descriptor, &arena, system_record->packed, system_record->size, NULL);
-    system_record->epoch = state != NULL && is_possible(state) ? state->epoch : 0;
+    system_record->epoch = state != NULL && is_valid(state) ? state->epoch : 0;
     if (system_record->epoch > 0) {
         system_record->hidden = state->hidden_epoch > 0 ? list_hidden(state) : NULL;
         system_record->cached[PENDING] = (unsigned)(state->erasures - state->completed);
@@ -153,7 +153,7 @@ bool sr_erasure_has_pattern(const Strongroom__ErasureState *state, const char *t
     return false;
 }
 
-void sr_subject_patterns_take(struct sr_subject_patterns *patterns, const struct sr_system_record *system_record)
+void sr_subject_patterns_update(struct sr_subject_patterns *patterns, const struct sr_system_record *system_record)
 {
     if (system_record == NULL || system_record->epoch == patterns->epoch) {
         return;
@@ -209,9 +209,9 @@ const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureStat
 }
 
 static void add_holder(struct sr_key_holders *holders, const char *name, uint64_t member,
-                       uint64_t destroyed, uint64_t settled)
+                       uint64_t destroyed, uint64_t confirmed)
 {
-    holders->everywhere = settled < holders->everywhere ? settled : holders->everywhere;
+    holders->completed = confirmed < holders->completed ? confirmed : holders->completed;
     if (holders->count < SR_KEY_HOLDERS_MAX) {
         struct sr_key_holder *holder = &holders->list[holders->count++];
         *holder = (struct sr_key_holder){.member = member, .destroyed = destroyed};
@@ -225,13 +225,13 @@ void sr_erasure_holders_of(const struct sr_system_record *cluster, const struct 
     Strongroom__Membership *members = unpack(&strongroom__membership__descriptor, cluster);
     Strongroom__BackupCatalog *catalog = unpack(&strongroom__backup_catalog__descriptor, backups);
     ret->count = 0;
-    ret->everywhere = members->n_members > 0 ? state->erasures : 0;
+    ret->completed = members->n_members > 0 ? state->erasures : 0;
     for (size_t i = 0; i < members->n_members; i++) {
         const Strongroom__MemberInfo *member = members->members[i];
         uint64_t destroyed = sr_erasure_member(state, member->id)->destroyed;
         add_holder(ret, member->name, member->id, destroyed, destroyed);
     }
-    ret->on_members = ret->everywhere;
+    ret->on_members = ret->completed;
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
         const Strongroom__ErasureTarget *target = sr_erasure_target(state, chain->target);

@@ -10,7 +10,7 @@
 #include "storage/state/erasure.h"
 #include "storage/state/revision.h"
 
-#define SR_FORMER_CLUSTERS_MAX 16
+#define SR_PREVIOUS_CLUSTERS_MAX 16
 
 /* One thread's copy. All zeros at first. */
 struct sr_subject_patterns {
@@ -24,7 +24,7 @@ struct sr_subject_patterns {
 };
 
 /* Bring @patterns to @system_record, which may be NULL. */
-void sr_subject_patterns_take(struct sr_subject_patterns *patterns, const struct sr_system_record *system_record);
+void sr_subject_patterns_update(struct sr_subject_patterns *patterns, const struct sr_system_record *system_record);
 /* The size of the subject of @key, by the patterns that held in @key_epoch. 0: it has none. */
 size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, struct sr_bytes key,
                                  uint32_t key_epoch);
@@ -38,9 +38,9 @@ Strongroom__ErasureState *sr_erasure_unpack(const struct sr_system_record *syste
 void sr_erasure_holders_of(const struct sr_system_record *cluster, const struct sr_system_record *backups,
                            const Strongroom__ErasureState *state, struct sr_key_holders *ret);
 
-/* Apply thread: execute @wanted, which was proposed at @wall_ms. Fails only if the store fails, or
+/* Apply thread: execute @command, which was proposed at @wall_ms. Fails only if the store fails, or
  * with SR_FORMAT when this node acts at a lower feature level. */
-int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *wanted,
+int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err);
 

@@ -19,7 +19,7 @@ enum { RESPONSE_ERASURE = 2, RESPONSE_HIDDEN = 3, RESPONSE_KEY_EPOCH = 4 };
 struct step {
     struct erasure_builder *builder;
     struct sr_change change;
-    const Strongroom__ErasureErase *wanted;
+    const Strongroom__ErasureErase *command;
     uint64_t wall_ms;
     struct sr_reply *reply;
     enum sr_api_error error;
@@ -33,13 +33,13 @@ struct step {
 static enum sr_api_error prepare(struct step *step)
 {
     const Strongroom__ErasureState *state = &step->builder->state;
-    const Strongroom__ErasureErase *wanted = step->wanted;
-    struct sr_bytes subject = sr_bytes_from(wanted->subject);
+    const Strongroom__ErasureErase *command = step->command;
+    struct sr_bytes subject = sr_bytes_from(command->subject);
     if (subject.size == 0 ||
         sr_subject_patterns_match(step->change.patterns, subject, UINT32_MAX) != subject.size) {
         return SR_API_NOT_A_SUBJECT;
     }
-    if (wanted->reason[0] == 0 || strlen(wanted->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+    if (command->reason[0] == 0 || strlen(command->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
         return SR_API_ERASURE_REASON;
     }
     memcpy(step->end, subject.data, subject.size);
@@ -53,7 +53,7 @@ static enum sr_api_error prepare(struct step *step)
             break;
         }
     }
-    return erasure_may_advance(step->builder, wanted->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
+    return erasure_may_advance(step->builder, command->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
 }
 
 static void reply_with(const struct step *step, unsigned field, const ProtobufCMessage *message)
@@ -82,14 +82,14 @@ static void remove_hidden(struct step *step)
 
 /* Give watchers an event for each record of @hidden: a delete if it is listed afterwards, and
  * otherwise a put (feed.c). */
-static int announce(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
+static int emit_events(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
 {
     Strongroom__ErasureState *state = &step->builder->state;
     int status = sr_change_rewrite(&step->change, &step->keys, err);
     hidden->records = step->change.events;
     hidden->revision = sr_change_revision(&step->change);
     state->hidden_epoch = ++state->key_epoch;
-    sr_subjects_advance(step->builder->store->subjects, step->wanted->random.data);
+    sr_subjects_advance(step->builder->store->subjects, step->command->random.data);
     reply_with(step, RESPONSE_HIDDEN, &hidden->base);
     return status == SR_OK ? sr_change_end(&step->change, err) : status;
 }
@@ -132,17 +132,17 @@ static int hide(struct step *step, struct sr_err *err)
         return status;
     }
     strongroom__hidden_subject__init(request);
-    request->subject = step->wanted->subject;
+    request->subject = step->command->subject;
     request->time_ms = step->wall_ms;
-    request->requester = step->wanted->requester;
-    request->grace_period_ms = step->wanted->grace_period_ms;
-    request->due_ms = step->wanted->checked_ms + request->grace_period_ms;
+    request->requester = step->command->requester;
+    request->grace_period_ms = step->command->grace_period_ms;
+    request->due_ms = step->command->checked_ms + request->grace_period_ms;
     for (size_t i = state->n_hidden++; i > step->position; i--) {
         state->hidden[i] = state->hidden[i - 1];
     }
     state->hidden[step->position] = request;
     sr_count(&step->builder->store->metrics.erasure_requests, 1);
-    return announce(step, request, err);
+    return emit_events(step, request, err);
 }
 
 /* ---- Destroying ---- */
@@ -192,7 +192,7 @@ static int destroy(struct step *step, struct sr_err *err)
         sr_subject_named(sr_view_cipher(step->change.view), step->keys.begin);
     strongroom__erasure_entry__init(entry);
     entry->number = ++state->erasures;
-    entry->subject = step->wanted->subject;
+    entry->subject = step->command->subject;
     entry->time_ms = step->wall_ms;
     int status = erasure_find_legacy(&step->change, state, &step->keys, entry, err);
     status = status == SR_OK ? delete_records(step, entry, err) : status;
@@ -206,7 +206,7 @@ static int destroy(struct step *step, struct sr_err *err)
         sr_count(&builder->store->metrics.erasure_requests, 1);
     }
     entry->had_key =
-        sr_subjects_erase(builder->store->subjects, subject.id, step->wanted->random.data);
+        sr_subjects_erase(builder->store->subjects, subject.id, step->command->random.data);
     state->key_epoch++;
     if (state->n_pending < SR_ERASURES_LISTED_MAX) {
         builder->pending[state->n_pending++] = entry;
@@ -221,36 +221,36 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
 {
     Strongroom__HiddenSubject *hidden = step->hidden;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
-        return step->wanted->grace_period_ms > 0 ? hide(step, err) : destroy(step, err);
+        return step->command->grace_period_ms > 0 ? hide(step, err) : destroy(step, err);
     }
     if (hidden == NULL) {
         step->error = SR_API_SUBJECT_NOT_HIDDEN;
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
         remove_hidden(step);
-        return announce(step, hidden, err);
+        return emit_events(step, hidden, err);
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
-        bool is_requester = strcmp(hidden->requester, step->wanted->requester) == 0;
-        step->error = is_requester ? SR_API_SECOND_PERSON : SR_API_NONE;
-    } else if (hidden->due_ms == 0 || hidden->due_ms > step->wanted->checked_ms) {
+        bool is_requester = strcmp(hidden->requester, step->command->requester) == 0;
+        step->error = is_requester ? SR_API_SECOND_APPROVER : SR_API_NONE;
+    } else if (hidden->due_ms == 0 || hidden->due_ms > step->command->checked_ms) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
     }
     return step->error == SR_API_NONE ? destroy(step, err) : SR_OK;
 }
 
 int erasure_request_apply(struct erasure_builder *builder, struct sr_change change,
-                          const Strongroom__ErasureChange *wanted, uint64_t wall_ms,
+                          const Strongroom__ErasureChange *command, uint64_t wall_ms,
                           struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
     /* The four cases share one type, and so one member of the union. */
     struct step step = {.builder = builder,
                         .change = change,
-                        .wanted = wanted->erase,
+                        .command = command->erase,
                         .wall_ms = wall_ms,
                         .reply = reply};
     step.change.touched = NULL; /* the audit log gets the subject, and no further names */
     step.error = prepare(&step);
     change.view->shows_hidden = true;
-    int status = step.error == SR_API_NONE ? run(&step, wanted->change_case, err) : SR_OK;
+    int status = step.error == SR_API_NONE ? run(&step, command->change_case, err) : SR_OK;
     change.view->shows_hidden = false;
     *ret_error = step.error;
     return status;

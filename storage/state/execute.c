@@ -63,10 +63,10 @@ static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
 static int execute(struct sr_store *store, const Strongroom__Command *command,
                    struct sr_outcome *outcome, struct sr_reply *reply, struct sr_err *err)
 {
-    struct sr_change change = sr_change_begin(store, store->applying->hash);
+    struct sr_change change = sr_change_begin(store, store->apply_context->hash);
     int status = SR_OK;
-    change.touched = store->applying->audit.is_on ? &store->applying->audit.description.keys : NULL;
-    change.patterns = &store->applying->patterns;
+    change.touched = store->apply_context->audit.is_enabled ? &store->apply_context->audit.description.keys : NULL;
+    change.patterns = &store->apply_context->patterns;
     change.subjects_known = sr_subjects_are_known(store, command);
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
@@ -87,29 +87,29 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
         sr_count(&store->metrics.txns, 1);
         break;
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
-        status = apply_compaction(store, store->applying->hash, command->compaction,
+        status = apply_compaction(store, store->apply_context->hash, command->compaction,
                                   &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_REVISION_TIME:
-        status = sr_revision_times_apply(store, store->applying->hash, command->revision_time, err);
+        status = sr_revision_times_apply(store, store->apply_context->hash, command->revision_time, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        status = sr_cluster_apply(store, store->applying->hash, command->cluster, reply,
+        status = sr_cluster_apply(store, store->apply_context->hash, command->cluster, reply,
                                   &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         status =
-            sr_backup_apply(store, store->applying->hash, command->backup, &outcome->error, err);
+            sr_backup_apply(store, store->apply_context->hash, command->backup, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         status =
             sr_lease_apply(&change, command->lease, outcome->term, reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_AUDIT:
-        status = sr_audit_change(store, command->audit, &outcome->error, err);
+        status = sr_audit_execute(store, command->audit, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
-        status = sr_users_apply(store, store->applying->hash, command->auth, command->wall_ms,
+        status = sr_users_apply(store, store->apply_context->hash, command->auth, command->wall_ms,
                                 &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
@@ -130,11 +130,11 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
  * @wanted, it may use what the other answers of this entry leave. The limit must never decide what
  * is remembered, as it differs between nodes. So it is at least twice the size that can be
  * remembered: an answer is a little larger while it is being built. */
-static size_t body_limit(const struct sr_applying *applying, bool wanted)
+static size_t body_limit(const struct sr_apply_context *context, bool wanted)
 {
     const size_t min_bytes = (size_t)2 * SR_DEDUP_RESULT_BYTES_MAX;
     const size_t max_bytes = sr_budget_cap(SR_BUDGET_RESPONSES, SR_RESPONSE_BYTES_MAX);
-    size_t left = max_bytes > applying->body_bytes ? max_bytes - applying->body_bytes : 0;
+    size_t left = max_bytes > context->body_bytes ? max_bytes - context->body_bytes : 0;
     return wanted && left > min_bytes ? left : min_bytes;
 }
 
@@ -145,11 +145,11 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
                         enum sr_api_error *ret_error, struct sr_err *err)
 {
     const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
-    struct sr_access *access = store->applying->access;
+    struct sr_access *access = store->apply_context->access;
     if (users == NULL || users->cached[SR_USERS_ENABLED] == 0) {
         return SR_OK;
     }
-    (void)sr_access_take(access, store->system_records[SR_SYSTEM_USERS], NULL);
+    (void)sr_access_update(access, store->system_records[SR_SYSTEM_USERS], NULL);
     *ret_error = sr_access_authorize(access, command);
     return *ret_error == SR_API_NONE ? sr_lease_access(store, access, command, ret_error, err)
                                      : SR_OK;
@@ -171,7 +171,7 @@ static int find_original_result(struct sr_store *store, const Strongroom__Comman
     const struct sr_system_record *cluster = store->system_records[SR_SYSTEM_MEMBERSHIP];
     struct sr_request_name user_name = {0};
     status = sr_request_name(command, command->user->user, &user_name, err);
-    if (cluster != NULL && cluster->cached[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
+    if (cluster != NULL && cluster->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
         *ret_name = user_name;
     }
     return status == SR_OK ? sr_requests_find(store, &user_name, command->request_digest, outcome, err)
@@ -193,7 +193,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         if (status == SR_OK && outcome->error == SR_API_REQUEST_ID_REUSED) {
             outcome->revision = store->apply.revision; /* audited as any rejected command */
         } else if (status == SR_OK) {
-            sr_audit_repeated(store, outcome);
+            sr_audit_duplicate(store, outcome);
             status = sr_subject_result_decrypt(store, outcome, err);
         }
         if (status != SR_NOT_FOUND) {
@@ -205,16 +205,16 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         outcome->error = SR_API_TOO_MANY_REQUESTS;
     }
     if (outcome->error == SR_API_NONE) {
-        outcome->error = sr_subject_command_admit(store, &store->applying->patterns, command);
+        outcome->error = sr_subject_command_admit(store, &store->apply_context->patterns, command);
         /* Its node proposes it again. */
-        store->applying->audit.is_silent = outcome->error == SR_API_SUBJECT_KEY_CHANGED;
+        store->apply_context->audit.skip_entry = outcome->error == SR_API_SUBJECT_KEY_CHANGED;
     }
     if (outcome->error != SR_API_NONE) {
         outcome->revision = store->apply.revision;
         return SR_OK; /* not remembered: without the alarm, the same request may succeed */
     }
     struct sr_reply reply = {.wanted = wanted || has_id,
-                             .limit = body_limit(store->applying, wanted)};
+                             .limit = body_limit(store->apply_context, wanted)};
     int64_t before = store->apply.revision;
     struct sr_buf subjects = {0};
     store->writer->response_subjects = has_id ? &subjects : NULL;
@@ -229,7 +229,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     sr_buf_close(&reply.buf);
     /* When the members have changed meanwhile, the request is sent again, maybe with the same id.
      * So this outcome is not remembered. */
-    if (status == SR_OK && has_id && outcome->error != SR_API_CLUSTER_CHANGED) {
+    if (status == SR_OK && has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED) {
         status = sr_subject_result_store(store, &name, command->request_digest, outcome,
                                             reply.too_large, &subjects, err);
     }

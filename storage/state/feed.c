@@ -15,53 +15,53 @@ enum { RESPONSE_EVENTS = 11 };
 enum { EVENT_TYPE = 1, EVENT_KV = 2, EVENT_PREV_KV = 3 };
 enum { TYPE_DELETE = 1 };
 
-struct sr_feed {
+struct sr_event_iter {
     struct sr_events events;
     struct sr_buf decrypted; /* the value of the current event, if that was sealed */
 };
 
-bool sr_feed_is_whole(const struct sr_view *view, int64_t revision)
+bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision)
 {
     return sr_events_are_available(view, revision);
 }
 
-struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_event_position position,
+struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
                              const struct sr_interval *interval)
 {
-    struct sr_feed *feed = sr_alloc(sizeof(*feed));
-    feed->decrypted = (struct sr_buf){0};
-    sr_events_open(&feed->events, view, position.revision, position.sub, interval);
-    return feed;
+    struct sr_event_iter *iter = sr_alloc(sizeof(*iter));
+    iter->decrypted = (struct sr_buf){0};
+    sr_events_open(&iter->events, view, position.revision, position.sub, interval);
+    return iter;
 }
 
-void sr_feed_close(struct sr_feed *feed)
+void sr_event_iter_close(struct sr_event_iter *iter)
 {
-    if (feed != NULL) {
-        sr_events_close(&feed->events);
-        sr_buf_wipe(&feed->decrypted);
-        sr_free(feed);
+    if (iter != NULL) {
+        sr_events_close(&iter->events);
+        sr_buf_wipe(&iter->decrypted);
+        sr_free(iter);
     }
 }
 
 /* Open the value of the current event. False: it has no key any more, and the event is left out. */
-static bool decrypt_value(struct sr_feed *feed)
+static bool decrypt_value(struct sr_event_iter *iter)
 {
-    struct sr_events *events = &feed->events;
-    sr_buf_clear(&feed->decrypted);
-    sr_buf_append(&feed->decrypted, events->value.data, events->value.size);
-    int status = sr_view_decrypt(events->view, events->key, &feed->decrypted, NULL);
-    events->value = (struct sr_bytes){feed->decrypted.data, feed->decrypted.size};
-    events->version.value_size = (uint32_t)feed->decrypted.size;
+    struct sr_events *events = &iter->events;
+    sr_buf_clear(&iter->decrypted);
+    sr_buf_append(&iter->decrypted, events->value.data, events->value.size);
+    int status = sr_view_decrypt(events->view, events->key, &iter->decrypted, NULL);
+    events->value = (struct sr_bytes){iter->decrypted.data, iter->decrypted.size};
+    events->version.value_size = (uint32_t)iter->decrypted.size;
     return status == SR_OK;
 }
 
 /* Prepare the current event for watchers. False: it is left out. */
-static bool prepare_event(struct sr_feed *feed)
+static bool prepare_event(struct sr_event_iter *iter)
 {
-    struct sr_events *events = &feed->events;
+    struct sr_events *events = &iter->events;
     const struct sr_hidden_subject *hidden = sr_view_hides(events->view, events->key);
     if (hidden == NULL || events->version.tombstone) {
-        return !events->version.encrypted || decrypt_value(feed);
+        return !events->version.encrypted || decrypt_value(iter);
     }
     events->version = (struct sr_version){.mod_revision = events->version.mod_revision,
                                           .sub = events->version.sub,
@@ -70,23 +70,23 @@ static bool prepare_event(struct sr_feed *feed)
     return events->version.mod_revision == hidden->revision;
 }
 
-int sr_feed_next(struct sr_feed *feed, size_t *work, struct sr_feed_event *ret, struct sr_err *err)
+int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch_event *ret, struct sr_err *err)
 {
     struct sr_work left = {.left = *work};
-    int status = sr_events_next(&feed->events, &left, err);
-    while (status == SR_OK && !prepare_event(feed)) {
-        status = sr_events_next(&feed->events, &left, err);
+    int status = sr_events_next(&iter->events, &left, err);
+    while (status == SR_OK && !prepare_event(iter)) {
+        status = sr_events_next(&iter->events, &left, err);
     }
     *work = left.left;
-    *ret = (struct sr_feed_event){.revision = feed->events.version.mod_revision,
-                                  .key = feed->events.key,
-                                  .is_delete = feed->events.version.tombstone};
+    *ret = (struct sr_watch_event){.revision = iter->events.version.mod_revision,
+                                  .key = iter->events.key,
+                                  .is_delete = iter->events.version.tombstone};
     return status;
 }
 
-struct sr_event_position sr_event_position(const struct sr_feed *feed)
+struct sr_event_position sr_event_position(const struct sr_event_iter *iter)
 {
-    return (struct sr_event_position){feed->events.revision, feed->events.sub};
+    return (struct sr_event_position){iter->events.revision, iter->events.sub};
 }
 
 /* Append the version of the current key before the event, if it may still be read. */
@@ -107,9 +107,9 @@ static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr
     return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
 }
 
-int sr_feed_pack(struct sr_feed *feed, struct sr_buf *buf, bool with_previous, struct sr_err *err)
+int sr_event_iter_pack(struct sr_event_iter *iter, struct sr_buf *buf, bool with_previous, struct sr_err *err)
 {
-    struct sr_events *events = &feed->events;
+    struct sr_events *events = &iter->events;
     size_t before = buf->size;
     size_t event = sr_response_begin(buf, SR_RESPONSE_BYTES(RESPONSE_EVENTS));
     sr_response_number(buf, SR_RESPONSE_NUMBER(EVENT_TYPE),

@@ -54,7 +54,7 @@ static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest
 static int revoke_lease(struct sr_change *change, const struct sr_lease *lease, struct sr_err *err)
 {
     struct sr_lease_search search = {.lease = lease->id};
-    int status = sr_lease_search_go_on(&search, change->view, SIZE_MAX, err);
+    int status = sr_lease_search_step(&search, change->view, SIZE_MAX, err);
     if (status == SR_OK) {
         status = hash_lease(change, lease, true, err);
     }
@@ -69,7 +69,7 @@ static int revoke_lease(struct sr_change *change, const struct sr_lease *lease, 
     return status;
 }
 
-int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *wanted, uint64_t term,
+int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *command, uint64_t term,
                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_store *store = change->store;
@@ -79,18 +79,18 @@ int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *want
                           "a command of feature level %d, but this node acts at level %u",
                           SR_FEATURE_LEVEL_LEASES, store->options.feature_level);
     }
-    if (wanted->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) {
-        return grant(change, wanted->grant, reply, ret_error, err);
+    if (command->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) {
+        return grant(change, command->grant, reply, ret_error, err);
     }
-    if (wanted->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
-        if (!sr_lease_find(store, wanted->revoke->id, &lease)) {
+    if (command->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
+        if (!sr_lease_find(store, command->revoke->id, &lease)) {
             *ret_error = SR_API_LEASE_NOT_FOUND;
             return SR_OK;
         }
         sr_count(&store->metrics.leases_revoked, 1);
         return revoke_lease(change, &lease, err);
     }
-    const Strongroom__LeaseExpiry *expire = wanted->expire;
+    const Strongroom__LeaseExpiry *expire = command->expire;
     if (expire->term != term || !sr_lease_find(store, expire->id, &lease) ||
         lease.number != expire->number) {
         return SR_OK;

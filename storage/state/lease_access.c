@@ -35,7 +35,7 @@ static int check_lease(struct access_check *access_check, int64_t lease, struct 
     if (lease == 0 || access_check->is_denied) {
         return SR_OK;
     }
-    int status = sr_lease_search_go_on(&search, access_check->view, SIZE_MAX, err);
+    int status = sr_lease_search_step(&search, access_check->view, SIZE_MAX, err);
     if (status == SR_OK) {
         access_check->is_denied = !sr_lease_keys_permitted(&search.names, access_check->access,
                                                         access_check->user, SR_RIGHT_WRITE);

@@ -47,7 +47,7 @@ int sr_lease_read_step(struct sr_lease_read *read, struct sr_view *view, size_t 
         read->lease = (struct sr_lease){0}; /* maybe only since the last slice */
         return SR_OK;
     }
-    return read->with_keys ? sr_lease_search_go_on(&read->search, view, work_max, err) : SR_OK;
+    return read->with_keys ? sr_lease_search_step(&read->search, view, work_max, err) : SR_OK;
 }
 
 bool sr_lease_read_permitted(const struct sr_lease_read *read, struct sr_access *access,

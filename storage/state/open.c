@@ -27,7 +27,7 @@ static void set_options(struct sr_store *store, const struct sr_store_options *o
         store->options.index_buffer_entries_max = SR_INDEX_BUFFER_ENTRIES_MAX;
     }
     if (store->options.timed_requests_max == 0) {
-        store->options.timed_requests_max = SR_TIMED_REQUESTS_MAX;
+        store->options.timed_requests_max = SR_DEDUP_TIMED_ENTRIES_MAX;
     }
     if (store->options.feature_level == 0) {
         store->options.feature_level = SR_FEATURE_LEVEL;
@@ -80,7 +80,7 @@ static int limit_index_buffer(struct sr_store *store, struct sr_err *err)
     int status = SR_OK;
 
     if (sr_index_buffer_count(&store->index_buffer) > 3 * store->options.index_buffer_entries_max) {
-        status = sr_store_index_rest(store, err);
+        status = sr_store_drain_index_buffer(store, err);
     }
     return status == SR_NO_SPACE ? SR_OK : status;
 }
@@ -134,8 +134,8 @@ static void drop_memtable(struct sr_memtable *memtable)
     if (memtable == NULL) {
         return;
     }
-    sr_requests_release(memtable->remembered);
-    memtable->remembered = NULL;
+    sr_requests_release(memtable->dedup);
+    memtable->dedup = NULL;
     sr_lease_changes_free(memtable->leases);
     sr_system_records_unref(memtable->system_records);
     sr_memtable_unref(memtable);
@@ -157,7 +157,7 @@ void sr_store_close(struct sr_store *store)
     drop_memtable(store->frozen);
     drop_memtable(store->active);
     sr_index_buffer_close(&store->index_buffer);
-    sr_applying_free(store->applying);
+    sr_apply_context_free(store->apply_context);
     sr_requests_free(store->requests);
     sr_leases_free(store->leases);
     sr_subjects_free(store->subjects);

@@ -42,7 +42,7 @@ struct sr_range {
     bool fixed; /* inside a transaction: the revision was given, and checked */
     enum phase phase;
     unsigned restarts;
-    bool is_overtaken;     /* by an erasure: it starts again, as after a compaction */
+    bool must_restart;     /* by an erasure: it starts again, as after a compaction */
     uint32_t hidden_epoch; /* when it started */
     int64_t revision;      /* to read at */
     int64_t header_revision;
@@ -127,7 +127,7 @@ static int reject_range(enum sr_api_error error, enum sr_api_error *ret_error, s
     return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
 }
 
-static bool passes(const Etcdserverpb__RangeRequest *request, const struct sr_version *version)
+static bool passes_filters(const Etcdserverpb__RangeRequest *request, const struct sr_version *version)
 {
     return (request->max_mod_revision == 0 || version->mod_revision <= request->max_mod_revision) &&
            (request->min_mod_revision == 0 || version->mod_revision >= request->min_mod_revision) &&
@@ -159,20 +159,20 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
     return SR_OK;
 }
 
-static int go_on(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
+static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
                  struct sr_err *err)
 {
-    range->is_overtaken |= range->hidden_epoch != sr_view_hidden_epoch(view) &&
+    range->must_restart |= range->hidden_epoch != sr_view_hidden_epoch(view) &&
                            range->request->revision <= 0 && range->restarts < RESTARTS_MAX;
     if (range->fixed ||
-        (range->revision >= sr_view_compact_revision(view) && !range->is_overtaken)) {
+        (range->revision >= sr_view_compact_revision(view) && !range->must_restart)) {
         return SR_OK;
     }
     if (range->request->revision > 0 || range->restarts == RESTARTS_MAX) {
         return reject_range(SR_API_COMPACTED, ret_error, err);
     }
     range->restarts++;
-    range->is_overtaken = false;
+    range->must_restart = false;
     range->count = range->matched = 0;
     range->chunk_keys = 0;
     sr_buf_clear(&range->last);
@@ -219,7 +219,7 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
 }
 
 /* One candidate. */
-static int take_candidate(struct sr_range *range, struct sr_view *view, struct sr_bytes key,
+static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr_bytes key,
                           const struct sr_version *version, struct sr_work *work,
                           enum sr_api_error *ret_error, struct sr_err *err)
 {
@@ -227,14 +227,14 @@ static int take_candidate(struct sr_range *range, struct sr_view *view, struct s
     int found = sr_view_check_erased(view, key, version, range->revision, work, err);
     if (found == SR_NOT_FOUND && !range->fixed && request->revision <= 0 &&
         range->restarts < RESTARTS_MAX) {
-        range->is_overtaken = true;
+        range->must_restart = true;
         return SR_AGAIN;
     }
     if (found != SR_OK) {
         return found == SR_NOT_FOUND ? SR_OK : found;
     }
     range->count++;
-    if (request->count_only || !passes(request, version)) {
+    if (request->count_only || !passes_filters(request, version)) {
         return SR_OK;
     }
     range->matched++;
@@ -259,7 +259,7 @@ bool sr_interval_is_empty(const struct sr_interval *interval)
     return !open_ended && sr_bytes_compare(interval->end, interval->begin) <= 0;
 }
 
-static int scan_slice(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_work *work,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_bytes after = {range->last.data, range->last.size};
@@ -269,9 +269,9 @@ static int scan_slice(struct sr_range *range, struct sr_view *view, struct sr_wo
     while (status == SR_OK) {
         struct sr_bytes key;
         struct sr_version version;
-        status = sr_scan_go_on(scan, work, &key, &version, err);
+        status = sr_scan_step(scan, work, &key, &version, err);
         if (status == SR_OK) {
-            status = take_candidate(range, view, key, &version, work, ret_error, err);
+            status = add_candidate(range, view, key, &version, work, ret_error, err);
         }
     }
     if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
@@ -291,7 +291,7 @@ static int scan(struct sr_range *range, struct sr_view *view, struct sr_work *wo
                 enum sr_api_error *ret_error, struct sr_err *err)
 {
     if (range->interval.end.size > 0 && !sr_interval_is_empty(&range->interval)) {
-        return scan_slice(range, view, work, ret_error, err);
+        return scan_batch(range, view, work, ret_error, err);
     }
     struct sr_version version;
     int status = SR_NOT_FOUND;
@@ -300,7 +300,7 @@ static int scan(struct sr_range *range, struct sr_view *view, struct sr_work *wo
         status = sr_range_get(view, range->interval.begin, range->revision, &version, err);
     }
     if (status == SR_OK) {
-        status = take_candidate(range, view, range->interval.begin, &version, work, ret_error, err);
+        status = add_candidate(range, view, range->interval.begin, &version, work, ret_error, err);
     }
     if (status != SR_OK && status != SR_NOT_FOUND) {
         return status;
@@ -346,12 +346,12 @@ static void finish_range(struct sr_range *range)
     sr_response_number(range->body, SR_RESPONSE_NUMBER(RESPONSE_COUNT), range->count);
 }
 
-int sr_range_go_on(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_work *work,
                    enum sr_api_error *ret_error, struct sr_err *err)
 {
     sr_check(work->left > 0 && range->phase != PHASE_DONE && range->chunk.size == 0);
     int status = range->phase == PHASE_START ? start(range, view, ret_error, err)
-                                             : go_on(range, view, ret_error, err);
+                                             : resume(range, view, ret_error, err);
     if (status == SR_OK && range->phase == PHASE_SCAN) {
         status = scan(range, view, work, ret_error, err);
     }
@@ -368,7 +368,7 @@ int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,
                   enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_work work = {.left = work_max, .compacted = -1};
-    return sr_range_go_on(range, view, &work, ret_error, err);
+    return sr_range_continue(range, view, &work, ret_error, err);
 }
 
 void sr_range_pack(struct sr_range *range, struct sr_buf *body)

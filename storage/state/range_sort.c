@@ -38,17 +38,17 @@ struct sr_range_sorter {
     const Etcdserverpb__RangeRequest *request;
     bool descending;
     int64_t first; /* only the first candidates take part, this many; 0: all */
-    struct item *coming[RUN_ITEMS];
-    size_t coming_count;
+    struct item *pending[RUN_ITEMS];
+    size_t pending_count;
     struct run *runs;
     size_t run_count;
     size_t run_capacity;
     size_t run_items; /* in all runs */
     size_t held_bytes;
     uint64_t seen;
-    uint64_t given;
+    uint64_t returned;
     bool finished;      /* the runs are a heap */
-    struct item *shown; /* the item taken last, whose key the caller still uses */
+    struct item *current; /* the item taken last, whose key the caller still uses */
     struct sr_buf value;
 };
 
@@ -88,8 +88,8 @@ void sr_range_sorter_free(struct sr_range_sorter *sorter)
     if (sorter == NULL) {
         return;
     }
-    for (size_t i = 0; i < sorter->coming_count; i++) {
-        sr_free(sorter->coming[i]);
+    for (size_t i = 0; i < sorter->pending_count; i++) {
+        sr_free(sorter->pending[i]);
     }
     for (size_t i = 0; i < sorter->run_count; i++) {
         struct run *run = &sorter->runs[i];
@@ -99,7 +99,7 @@ void sr_range_sorter_free(struct sr_range_sorter *sorter)
         sr_free(run->items);
     }
     sr_free(sorter->runs);
-    sr_free(sorter->shown);
+    sr_free(sorter->current);
     sr_buf_close(&sorter->value);
     sr_free(sorter);
 }
@@ -140,7 +140,7 @@ static struct item **head(const struct sr_range_sorter *sorter, size_t position)
 }
 
 /* Restore the heap: move the run at @position down until the first run has the smallest item again. */
-static void sink(struct sr_range_sorter *sorter, size_t position)
+static void sift_down(struct sr_range_sorter *sorter, size_t position)
 {
     for (;;) {
         size_t child = 2 * position + 1;
@@ -164,12 +164,12 @@ static void sink(struct sr_range_sorter *sorter, size_t position)
 static void make_heap(struct sr_range_sorter *sorter)
 {
     for (size_t position = sorter->run_count / 2; position-- > 0;) {
-        sink(sorter, position);
+        sift_down(sorter, position);
     }
 }
 
 /* The smallest of all; NULL when there is none. */
-static struct item *take_smallest(struct sr_range_sorter *sorter)
+static struct item *pop_smallest(struct sr_range_sorter *sorter)
 {
     if (sorter->run_count == 0) {
         return NULL;
@@ -181,20 +181,20 @@ static struct item *take_smallest(struct sr_range_sorter *sorter)
         sr_free(run->items);
         *run = sorter->runs[--sorter->run_count];
     }
-    sink(sorter, 0);
+    sift_down(sorter, 0);
     return item;
 }
 
 /* Leave the first @limit, as one run. */
-static void cut(struct sr_range_sorter *sorter, size_t limit)
+static void truncate_runs(struct sr_range_sorter *sorter, size_t limit)
 {
     struct item **best = sr_calloc(limit, sizeof(struct item *));
     struct item *item = NULL;
     make_heap(sorter);
     for (size_t i = 0; i < limit; i++) {
-        best[i] = take_smallest(sorter);
+        best[i] = pop_smallest(sorter);
     }
-    while ((item = take_smallest(sorter)) != NULL) {
+    while ((item = pop_smallest(sorter)) != NULL) {
         drop(sorter, item);
     }
     add_run(sorter, best, limit);
@@ -203,15 +203,15 @@ static void cut(struct sr_range_sorter *sorter, size_t limit)
 static void end_run(struct sr_range_sorter *sorter)
 {
     uint64_t limit = sorter->request->limit > 0 ? (uint64_t)sorter->request->limit : UINT64_MAX;
-    if (sorter->coming_count == 0) {
+    if (sorter->pending_count == 0) {
         return;
     }
-    qsort_r(sorter->coming, sorter->coming_count, sizeof(struct item *), compare_items, sorter);
-    add_run(sorter, sr_memdup(sorter->coming, sorter->coming_count * sizeof(struct item *)),
-            sorter->coming_count);
-    sorter->coming_count = 0;
+    qsort_r(sorter->pending, sorter->pending_count, sizeof(struct item *), compare_items, sorter);
+    add_run(sorter, sr_memdup(sorter->pending, sorter->pending_count * sizeof(struct item *)),
+            sorter->pending_count);
+    sorter->pending_count = 0;
     if (sorter->run_items / 2 >= limit) {
-        cut(sorter, limit);
+        truncate_runs(sorter, limit);
     }
 }
 
@@ -253,8 +253,8 @@ int sr_range_sorter_add(struct sr_range_sorter *sorter, struct sr_view *view, st
         memcpy(item->bytes + key.size, sorter->value.data, sorter->value.size);
     }
     sorter->held_bytes += held_by(item);
-    sorter->coming[sorter->coming_count++] = item;
-    if (sorter->coming_count == RUN_ITEMS) {
+    sorter->pending[sorter->pending_count++] = item;
+    if (sorter->pending_count == RUN_ITEMS) {
         end_run(sorter);
     }
     return sorter->held_bytes > SR_RESPONSE_BYTES_MAX ? SR_LIMIT : SR_OK;
@@ -268,15 +268,15 @@ bool sr_range_sorter_next(struct sr_range_sorter *sorter, struct sr_bytes *ret_k
         make_heap(sorter);
         sorter->finished = true;
     }
-    if (sorter->shown != NULL) {
-        drop(sorter, sorter->shown);
+    if (sorter->current != NULL) {
+        drop(sorter, sorter->current);
     }
-    sorter->shown = limit > 0 && sorter->given == (uint64_t)limit ? NULL : take_smallest(sorter);
-    if (sorter->shown == NULL) {
+    sorter->current = limit > 0 && sorter->returned == (uint64_t)limit ? NULL : pop_smallest(sorter);
+    if (sorter->current == NULL) {
         return false;
     }
-    sorter->given++;
-    *ret_key = (struct sr_bytes){sorter->shown->bytes, sorter->shown->key_size};
+    sorter->returned++;
+    *ret_key = (struct sr_bytes){sorter->current->bytes, sorter->current->key_size};
     return true;
 }
 

@@ -14,7 +14,7 @@
 
 /* A delete collects this many keys before it writes their tombstones. It must not write while its
  * scan is open, or the result would depend on what the scan sees. */
-#define DELETE_SLICE_KEYS 256
+#define DELETE_BATCH_KEYS 256
 
 enum { PUT_RESPONSE_PREV_KV = 2, DELETE_RESPONSE_DELETED = 2, DELETE_RESPONSE_PREV_KVS = 3 };
 
@@ -110,7 +110,7 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         value = (struct sr_bytes){kept.data, kept.size};
     }
     if (status == SR_OK) {
-        bool encrypted = request->ignore_value ? old.encrypted : sr_subject_note_put(change, key, value);
+        bool encrypted = request->ignore_value ? old.encrypted : sr_subject_register_put(change, key, value);
         add_event(change, key, value,
                   (struct sr_version){.create_revision = old.create_revision,
                                       .encrypted = encrypted,
@@ -124,49 +124,49 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
 }
 
 /* Keys found by a delete, packed one after the other. */
-struct slice {
+struct batch {
     struct sr_buf keys;
     size_t count;
     struct {
         size_t offset;
         size_t size;
         struct sr_version version;
-    } items[DELETE_SLICE_KEYS];
+    } items[DELETE_BATCH_KEYS];
 };
 
-static struct sr_bytes slice_key(const struct slice *slice, size_t index)
+static struct sr_bytes batch_key(const struct batch *batch, size_t index)
 {
-    return (struct sr_bytes){slice->keys.data + slice->items[index].offset,
-                             slice->items[index].size};
+    return (struct sr_bytes){batch->keys.data + batch->items[index].offset,
+                             batch->items[index].size};
 }
 
-static void slice_add(struct slice *slice, struct sr_bytes key, const struct sr_version *version)
+static void batch_add(struct batch *batch, struct sr_bytes key, const struct sr_version *version)
 {
-    slice->items[slice->count].offset = slice->keys.size;
-    slice->items[slice->count].size = key.size;
-    slice->items[slice->count].version = *version;
-    sr_buf_append(&slice->keys, key.data, key.size);
-    slice->count++;
+    batch->items[batch->count].offset = batch->keys.size;
+    batch->items[batch->count].size = key.size;
+    batch->items[batch->count].version = *version;
+    sr_buf_append(&batch->keys, key.data, key.size);
+    batch->count++;
 }
 
-/* Collect the next live keys of the interval. If there are fewer than DELETE_SLICE_KEYS, these were
+/* Collect the next live keys of the interval. If there are fewer than DELETE_BATCH_KEYS, these were
  * the last. */
-static int slice_collect(struct slice *slice, struct sr_change *change,
+static int batch_collect(struct batch *batch, struct sr_change *change,
                          const struct sr_interval *interval, struct sr_err *err)
 {
-    bool resumes = slice->count > 0;
-    struct sr_bytes after = resumes ? slice_key(slice, slice->count - 1) : (struct sr_bytes){0};
+    bool resumes = batch->count > 0;
+    struct sr_bytes after = resumes ? batch_key(batch, batch->count - 1) : (struct sr_bytes){0};
     struct sr_scan *scan = NULL;
     int status =
         sr_scan_open(change->view, interval, INT64_MAX, resumes ? &after : NULL, &scan, err);
-    slice->count = 0;
-    sr_buf_clear(&slice->keys);
-    while (status == SR_OK && slice->count < DELETE_SLICE_KEYS) {
+    batch->count = 0;
+    sr_buf_clear(&batch->keys);
+    while (status == SR_OK && batch->count < DELETE_BATCH_KEYS) {
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_next(scan, &key, &version, err);
         if (status == SR_OK) {
-            slice_add(slice, key, &version);
+            batch_add(batch, key, &version);
         }
     }
     sr_scan_close(scan);
@@ -208,17 +208,17 @@ void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys
 static int delete_interval(struct sr_change *change, const struct sr_interval *interval,
                            bool prev_kv, struct sr_reply *reply, struct sr_err *err)
 {
-    struct slice *slice = sr_zalloc(sizeof(*slice));
+    struct batch *batch = sr_zalloc(sizeof(*batch));
     int status = SR_OK;
     do {
-        status = slice_collect(slice, change, interval, err);
-        for (size_t i = 0; status == SR_OK && i < slice->count; i++) {
-            status = delete_one(change, slice_key(slice, i), &slice->items[i].version, prev_kv,
+        status = batch_collect(batch, change, interval, err);
+        for (size_t i = 0; status == SR_OK && i < batch->count; i++) {
+            status = delete_one(change, batch_key(batch, i), &batch->items[i].version, prev_kv,
                                 reply, err);
         }
-    } while (status == SR_OK && slice->count == DELETE_SLICE_KEYS);
-    sr_buf_close(&slice->keys);
-    sr_free(slice);
+    } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
+    sr_buf_close(&batch->keys);
+    sr_free(batch);
     return status;
 }
 
@@ -227,19 +227,19 @@ int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interv
 {
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
     struct sr_reply unwanted = {0};
-    struct slice *slice = sr_zalloc(sizeof(*slice));
+    struct batch *batch = sr_zalloc(sizeof(*batch));
     int status = SR_OK;
     request.ignore_value = request.ignore_lease = true;
     do {
-        status = slice_collect(slice, change, interval, err);
-        for (size_t i = 0; status == SR_OK && i < slice->count; i++) {
-            request.key = (ProtobufCBinaryData){slice->items[i].size,
-                                                slice->keys.data + slice->items[i].offset};
+        status = batch_collect(batch, change, interval, err);
+        for (size_t i = 0; status == SR_OK && i < batch->count; i++) {
+            request.key = (ProtobufCBinaryData){batch->items[i].size,
+                                                batch->keys.data + batch->items[i].offset};
             status = sr_change_put(change, &request, &unwanted, err);
         }
-    } while (status == SR_OK && slice->count == DELETE_SLICE_KEYS);
-    sr_buf_close(&slice->keys);
-    sr_free(slice);
+    } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
+    sr_buf_close(&batch->keys);
+    sr_free(batch);
     return status;
 }
 

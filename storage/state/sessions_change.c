@@ -39,7 +39,7 @@ static bool is_of_user(const Strongroom__Session *session, const void *arg)
 
 struct expiry_check {
     const Strongroom__LoginPolicy *rules;
-    uint64_t date_ms;
+    uint64_t wall_ms;
 };
 
 static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
@@ -50,8 +50,8 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
 static bool is_long_expired(const Strongroom__Session *session, const void *arg)
 {
     const struct expiry_check *expiry_check = arg;
-    uint64_t idle_ms = time_since(session->used_ms, expiry_check->date_ms);
-    uint64_t age_ms = time_since(session->login_ms, expiry_check->date_ms);
+    uint64_t idle_ms = time_since(session->used_ms, expiry_check->wall_ms);
+    uint64_t age_ms = time_since(session->login_ms, expiry_check->wall_ms);
     return idle_ms > expiry_check->rules->token_idle_timeout_ms + DAY_MS ||
            age_ms > expiry_check->rules->token_max_age_ms + DAY_MS;
 }
@@ -67,7 +67,7 @@ static void evict_oldest_session(Strongroom__SessionState *record, const char *u
             count++;
         }
     }
-    if (count >= SR_SESSIONS_OF_USER_MAX) {
+    if (count >= SR_SESSIONS_PER_USER_MAX) {
         sr_users_remove(record->sessions, record->n_sessions--, oldest);
     } else if (record->n_sessions >= SR_SESSIONS_MAX) {
         sr_users_remove(record->sessions, record->n_sessions--, 0);
@@ -84,17 +84,17 @@ static size_t find_failed(const Strongroom__SessionState *record, const char *us
 }
 
 static bool is_locked(const Strongroom__SessionState *record, const Strongroom__LoginPolicy *rules,
-                      const char *user, uint64_t date_ms)
+                      const char *user, uint64_t wall_ms)
 {
     size_t at = find_failed(record, user);
     return rules != NULL && rules->max_login_attempts > 0 && at < record->n_failed &&
            record->failed[at]->count >= rules->max_login_attempts &&
-           time_since(record->failed[at]->last_ms, date_ms) <= rules->lockout_duration_ms;
+           time_since(record->failed[at]->last_ms, wall_ms) <= rules->lockout_duration_ms;
 }
 
 static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState *record,
                                 const Strongroom__AuthState *users,
-                                const Strongroom__Login *login, uint64_t date_ms)
+                                const Strongroom__Login *login, uint64_t wall_ms)
 {
     bool found = false;
     size_t at = sr_users_find(users, login->user, &found);
@@ -105,13 +105,13 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
         login->token_sha256.len != SR_SESSION_TOKEN_BYTES) {
         return SR_API_AUTHENTICATION_FAILED; /* another password counts by now */
     }
-    if (is_locked(record, users->policy, login->user, date_ms)) {
+    if (is_locked(record, users->policy, login->user, wall_ms)) {
         return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
     }
     if (users->policy != NULL) {
-        uint64_t earliest_ms = time_since(login->clock_lead_ms, date_ms);
+        uint64_t earliest_ms = time_since(login->clock_lead_ms, wall_ms);
         (void)remove_sessions(record, is_long_expired,
-                           &(struct expiry_check){.rules = users->policy, .date_ms = earliest_ms});
+                           &(struct expiry_check){.rules = users->policy, .wall_ms = earliest_ms});
     }
     evict_oldest_session(record, login->user);
     Strongroom__Session *session = sr_arena_alloc(arena, sizeof(*session));
@@ -120,8 +120,8 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
     session->id = ++record->next_id;
     session->token_sha256 = login->token_sha256;
     session->user = login->user;
-    session->login_ms = date_ms;
-    session->used_ms = date_ms;
+    session->login_ms = wall_ms;
+    session->used_ms = wall_ms;
     record->sessions =
         sr_users_insert(arena, record->sessions, record->n_sessions, record->n_sessions, session);
     record->n_sessions++;
@@ -130,7 +130,7 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
 
 /* Both lists are sorted by id: @uses by the node that wrote it, which may be a liar. Then some uses
  * are not found. */
-static bool note_uses(const Strongroom__SessionState *record, const Strongroom__SessionUses *uses)
+static bool record_uses(const Strongroom__SessionState *record, const Strongroom__SessionUses *uses)
 {
     size_t at = 0;
     bool changed = false;
@@ -150,7 +150,7 @@ static bool note_uses(const Strongroom__SessionState *record, const Strongroom__
 
 /* ---- Wrong passwords ---- */
 
-static bool forget_failed(Strongroom__SessionState *record, const char *user)
+static bool clear_failed(Strongroom__SessionState *record, const char *user)
 {
     size_t at = find_failed(record, user);
     bool found = at < record->n_failed;
@@ -163,7 +163,7 @@ static bool forget_failed(Strongroom__SessionState *record, const char *user)
 /* A lockout that is over starts a new count. While it lasts, nothing is counted: so whoever guesses
  * on does not prolong it, and makes no work. */
 static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *record,
-                         const Strongroom__AuthState *users, char *user, uint64_t date_ms)
+                         const Strongroom__AuthState *users, char *user, uint64_t wall_ms)
 {
     const Strongroom__LoginPolicy *rules = users->policy;
     bool found = false;
@@ -176,11 +176,11 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *recor
     size_t at = find_failed(record, user);
     uint32_t count = at < record->n_failed ? record->failed[at]->count : 0;
     bool is_expired = at < record->n_failed &&
-                   time_since(record->failed[at]->last_ms, date_ms) > rules->lockout_duration_ms;
+                   time_since(record->failed[at]->last_ms, wall_ms) > rules->lockout_duration_ms;
     if (count >= rules->max_login_attempts && !is_expired) {
         return false;
     }
-    (void)forget_failed(record, user);
+    (void)clear_failed(record, user);
     if (record->n_failed >= SR_FAILED_LOGINS_MAX) {
         sr_users_remove(record->failed, record->n_failed--, 0);
     }
@@ -189,7 +189,7 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *recor
     strongroom__failed_logins__init(failed);
     failed->user = user;
     failed->count = is_expired ? 1 : count + 1;
-    failed->last_ms = date_ms;
+    failed->last_ms = wall_ms;
     record->failed =
         sr_users_insert(arena, record->failed, record->n_failed, record->n_failed, failed);
     record->n_failed++;
@@ -198,53 +198,53 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *recor
 
 /* ---- All of them ---- */
 
-/* The user whose sessions end with @change, and whose wrong passwords are forgotten. */
-static const char *who_leaves(const Strongroom__AuthChange *change)
+/* The user whose sessions end with @command, and whose wrong passwords are forgotten. */
+static const char *invalidated_user(const Strongroom__AuthChange *command)
 {
-    switch (change->change_case) {
+    switch (command->change_case) {
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE:
-        return change->user_delete->name;
+        return command->user_delete->name;
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_PASSWORD:
-        return change->user_password->name;
+        return command->user_password->name;
     default:
         return NULL;
     }
 }
 
-enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__SessionState *record,
+enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
                                      const Strongroom__AuthState *users,
-                                     const Strongroom__AuthChange *change, uint64_t date_ms,
+                                     const Strongroom__AuthChange *command, uint64_t wall_ms,
                                      bool *ret_changed)
 {
     enum sr_api_error error = SR_API_NONE;
-    const char *user = who_leaves(change);
+    const char *user = invalidated_user(command);
     bool changed = false;
-    switch (change->change_case) {
+    switch (command->change_case) {
     case STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE:
         changed = remove_sessions(record, is_of_user, NULL);
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN:
-        error = log_in(arena, record, users, change->login, date_ms);
+        error = log_in(arena, record, users, command->login, wall_ms);
         changed = error == SR_API_NONE;
         if (changed) {
-            (void)forget_failed(record, change->login->user);
+            (void)clear_failed(record, command->login->user);
         }
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN:
-        changed = count_failed(arena, record, users, change->failed_login, date_ms);
+        changed = count_failed(arena, record, users, command->failed_login, wall_ms);
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_USES:
-        changed = note_uses(record, change->uses);
+        changed = record_uses(record, command->uses);
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK:
-        changed = forget_failed(record, change->unlock);
+        changed = clear_failed(record, command->unlock);
         break;
     default:
         break;
     }
     if (user != NULL) {
         changed = remove_sessions(record, is_of_user, user);
-        changed = forget_failed(record, user) || changed;
+        changed = clear_failed(record, user) || changed;
     }
     record->epoch += changed;
     *ret_changed = changed;

@@ -99,13 +99,13 @@ int sr_subject_result_store(struct sr_store *store, const struct sr_request_name
     struct sr_bytes result = {outcome->body.data, outcome->body.size};
     if (subjects->size == 0 || result.size == 0 ||
         result.size > (size_t)SR_DEDUP_RESULT_BYTES_MAX) {
-        sr_requests_remember(store, name, digest, outcome, without_body);
+        sr_requests_add(store, name, digest, outcome, without_body);
         return SR_OK;
     }
     struct sr_outcome encrypted = {.error = outcome->error, .revision = outcome->revision};
     int status = encrypt_result(store, result, subjects, &encrypted.body, err);
     if (status == SR_OK) {
-        sr_requests_remember(store, name, digest, &encrypted, without_body);
+        sr_requests_add(store, name, digest, &encrypted, without_body);
     }
     sr_buf_close(&encrypted.body);
     return status;

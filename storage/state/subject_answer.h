@@ -13,7 +13,7 @@
 
 #include "storage/mvcc/request_ids.h"
 
-/* As sr_requests_remember. @subjects has the struct sr_subject of the values in the answer. SR_CRYPTO.
+/* As sr_requests_add. @subjects has the struct sr_subject of the values in the answer. SR_CRYPTO.
  */
 int sr_subject_result_store(struct sr_store *store, const struct sr_request_name *name,
                                uint64_t digest, const struct sr_outcome *outcome, bool without_body,

@@ -97,7 +97,7 @@ bool sr_subject_encryptor_prefetch(struct sr_subject_encryptor *encryptor, struc
     size_t size =
         encryptor->cipher == NULL ? 0 : sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
     if (size > 0) {
-        sr_subject_expect(encryptor->cipher, (struct sr_bytes){key.data, size});
+        sr_subject_prefetch(encryptor->cipher, (struct sr_bytes){key.data, size});
     }
     return size > 0;
 }
@@ -148,7 +148,7 @@ enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryp
     /* The epoch is taken before any key. If apply is still in it, no key has changed. */
     if (atomic_load(&encryptor->store->record_epochs[SR_SYSTEM_ERASURE]) != encryptor->patterns.epoch) {
         struct sr_system_record *system_record = sr_system_record_published(encryptor->store, SR_SYSTEM_ERASURE);
-        sr_subject_patterns_take(&encryptor->patterns, system_record);
+        sr_subject_patterns_update(&encryptor->patterns, system_record);
         sr_system_record_unref(system_record);
     }
     if (encryptor->patterns.count + count == 0) {
@@ -217,13 +217,13 @@ enum sr_api_error sr_subject_command_admit(struct sr_store *store,
                                            const Strongroom__Command *command)
 {
     struct admission admission = {store, patterns, command, store->apply.subjects.rows};
-    sr_subject_patterns_take(patterns, store->system_records[SR_SYSTEM_ERASURE]);
+    sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
     return patterns->count == 0
                ? SR_API_NONE
                : walk_command((struct walk){.visit = admit_value, .arg = &admission}, command);
 }
 
-bool sr_subject_note_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value)
+bool sr_subject_register_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value)
 {
     struct sr_store *store = change->store;
     if (change->patterns == NULL ||

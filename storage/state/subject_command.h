@@ -40,6 +40,6 @@ enum sr_api_error sr_subject_command_admit(struct sr_store *store,
                                            struct sr_subject_patterns *patterns,
                                            const Strongroom__Command *command);
 /* An admitted @value is put. Returns whether it is sealed: then its subject has a row now. */
-bool sr_subject_note_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value);
+bool sr_subject_register_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value);
 
 #endif

@@ -41,7 +41,7 @@ static int find_path(struct run *run, const Etcdserverpb__TxnRequest *txn, size_
     int status =
         sr_txn_path_decide(&run->path, txn, change->view, change->read_revision, &work, err);
     if (status == SR_OK && work_max > 0) {
-        status = sr_txn_path_weigh(&run->path, txn, change->view, &work, err);
+        status = sr_txn_path_estimate(&run->path, txn, change->view, &work, err);
     }
     if (status == SR_AGAIN) {
         *ret_error = SR_API_TXN_TOO_LONG;
@@ -157,21 +157,21 @@ static int execute_range(struct run *run, const Etcdserverpb__RangeRequest *requ
  * separate buffer first. */
 static int execute_change(struct run *run, const Etcdserverpb__RequestOp *op, struct sr_err *err)
 {
-    struct sr_reply aside = {.wanted = sr_reply_fits(run->reply)};
-    aside.limit = aside.wanted ? run->reply->limit - run->reply->buf.size : 0;
+    struct sr_reply nested = {.wanted = sr_reply_fits(run->reply)};
+    nested.limit = nested.wanted ? run->reply->limit - run->reply->buf.size : 0;
     int status = op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT
-                     ? sr_change_put(run->change, op->request_put, &aside, err)
-                     : sr_change_delete_range(run->change, op->request_delete_range, &aside, err);
-    if (aside.too_large) {
+                     ? sr_change_put(run->change, op->request_put, &nested, err)
+                     : sr_change_delete_range(run->change, op->request_delete_range, &nested, err);
+    if (nested.too_large) {
         sr_reply_discard(run->reply);
     }
     if (status == SR_OK) {
         add_header(run);
     }
     if (status == SR_OK && sr_reply_is_open(run->reply)) {
-        sr_buf_append(&run->reply->buf, aside.buf.data, aside.buf.size);
+        sr_buf_append(&run->reply->buf, nested.buf.data, nested.buf.size);
     }
-    sr_buf_close(&aside.buf);
+    sr_buf_close(&nested.buf);
     return status;
 }
 

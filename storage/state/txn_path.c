@@ -40,7 +40,7 @@ static int decide(const struct decision *at, const Etcdserverpb__TxnRequest *txn
     if (path->offset == path->taken.size) {
         bool hold = false;
         int status =
-            sr_compares_go_on(&path->compares, txn, at->view, at->revision, at->work, &hold, err);
+            sr_compares_step(&path->compares, txn, at->view, at->revision, at->work, &hold, err);
         if (status != SR_OK) {
             return status;
         }
@@ -68,7 +68,7 @@ int sr_txn_path_decide(struct sr_txn_path *path, const Etcdserverpb__TxnRequest 
 
 /* ---- Weighing ---- */
 
-struct weighing {
+struct estimator {
     struct sr_txn_path *path;
     struct sr_view *view;
     struct sr_work *work;
@@ -77,7 +77,7 @@ struct weighing {
 
 /* Count the names of @interval, whatever revision the request reads. With the deleted keys, that is
  * at least as many as there were at any time since the last compaction. */
-static int count_names(const struct weighing *at, const struct sr_interval *interval,
+static int count_names(const struct estimator *at, const struct sr_interval *interval,
                        bool with_values, struct sr_err *err)
 {
     struct sr_txn_path *path = at->path;
@@ -88,7 +88,7 @@ static int count_names(const struct weighing *at, const struct sr_interval *inte
     int status =
         sr_scan_open(at->view, interval, INT64_MAX, after.size > 0 ? &after : NULL, &scan, err);
     while (status == SR_OK) {
-        status = sr_scan_go_on(scan, at->work, &key, &version, err);
+        status = sr_scan_step(scan, at->work, &key, &version, err);
         if (status == SR_OK && with_values) {
             sr_work_spend_value(at->work, &version);
         }
@@ -119,7 +119,7 @@ static bool is_deleted_again(struct sr_txn_path *path, const struct sr_interval 
     return again;
 }
 
-static int weigh_op(const struct weighing *at, const Etcdserverpb__RequestOp *op,
+static int estimate_op(const struct estimator *at, const Etcdserverpb__RequestOp *op,
                     struct sr_err *err)
 {
     struct sr_interval interval = {0};
@@ -149,34 +149,34 @@ static int weigh_op(const struct weighing *at, const Etcdserverpb__RequestOp *op
     return status;
 }
 
-static int weigh(struct weighing *at, const Etcdserverpb__TxnRequest *txn, struct sr_err *err)
+static int estimate(struct estimator *at, const Etcdserverpb__TxnRequest *txn, struct sr_err *err)
 {
     struct sr_txn_path *path = at->path;
     struct sr_txn_branch branch = sr_txn_branch_of(txn, sr_txn_path_next(path));
     int status = SR_OK;
     for (size_t i = 0; status == SR_OK && i < branch.count; i++) {
         if (branch.ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            status = weigh(at, branch.ops[i]->request_txn, err);
+            status = estimate(at, branch.ops[i]->request_txn, err);
             continue;
         }
-        if (at->operation++ < path->weighed) {
+        if (at->operation++ < path->estimated) {
             continue;
         }
-        status = weigh_op(at, branch.ops[i], err);
+        status = estimate_op(at, branch.ops[i], err);
         if (status == SR_OK) {
-            path->weighed++;
+            path->estimated++;
             sr_buf_clear(&path->last);
         }
     }
     return status;
 }
 
-int sr_txn_path_weigh(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
+int sr_txn_path_estimate(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
                       struct sr_view *view, struct sr_work *work, struct sr_err *err)
 {
-    struct weighing at = {.path = path, .view = view, .work = work};
+    struct estimator at = {.path = path, .view = view, .work = work};
     path->offset = 0;
-    return weigh(&at, txn, err);
+    return estimate(&at, txn, err);
 }
 
 /* ---- Whether deleted keys count ---- */

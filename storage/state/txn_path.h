@@ -15,7 +15,7 @@ struct sr_txn_path {
     size_t offset;       /* the next transaction in the current walk */
     struct sr_compares compares;
     /* Operations that were weighed, and the one that is being: the last name looked at. */
-    size_t weighed;
+    size_t estimated;
     struct sr_buf last;
     struct sr_buf deletes; /* the intervals of earlier deletes (struct sr_interval) */
     bool for_memory;       /* weigh only what apply holds in memory: deletes, and sorts by value */
@@ -40,7 +40,7 @@ int sr_txn_path_decide(struct sr_txn_path *path, const Etcdserverpb__TxnRequest 
                        struct sr_err *err);
 /* Subtract from @work the names that the operations on the path look at. Deletes count only where
  * they overlap an earlier one: otherwise each key is deleted only once. Returns as above. */
-int sr_txn_path_weigh(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
+int sr_txn_path_estimate(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
                       struct sr_view *view, struct sr_work *work, struct sr_err *err);
 /* Whether the compares of the next transaction hold. Set offset to 0 to walk from the beginning. */
 bool sr_txn_path_next(struct sr_txn_path *path);

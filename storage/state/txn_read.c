@@ -3,7 +3,7 @@
  * Transactions on the event loops that serve clients, worked through in slices:
  *
  *   sr_txn_read     compares ──path──► check ranges ──► one range after the other ──► done
- *   sr_txn_weight   compares ──path──► count what the operations look at ──► count memory ──► done
+ *   sr_txn_cost   compares ──path──► count what the operations look at ──► count memory ──► done
  *
  * A read uses one revision, although each slice may have another view. If compaction removes that
  * revision, the read starts again at a newer one. Nothing has been sent yet, so the client cannot
@@ -51,7 +51,7 @@ struct sr_txn_read *sr_txn_read_new(const Etcdserverpb__TxnRequest *request)
     return read;
 }
 
-static void forget(struct sr_txn_read *read)
+static void reset(struct sr_txn_read *read)
 {
     sr_range_free(read->range);
     read->range = NULL;
@@ -65,13 +65,13 @@ static void forget(struct sr_txn_read *read)
 void sr_txn_read_free(struct sr_txn_read *read)
 {
     if (read != NULL) {
-        forget(read);
+        reset(read);
         sr_free(read);
     }
 }
 
 /* Start, or check that compaction has not removed what is read. */
-static int enter(struct sr_txn_read *read, struct sr_view *view, enum sr_api_error *ret_error,
+static int start_or_restart(struct sr_txn_read *read, struct sr_view *view, enum sr_api_error *ret_error,
                  struct sr_err *err)
 {
     if (read->revision != 0 && read->oldest < sr_view_compact_revision(view)) {
@@ -79,7 +79,7 @@ static int enter(struct sr_txn_read *read, struct sr_view *view, enum sr_api_err
             return reject_read(SR_API_COMPACTED, ret_error, err);
         }
         read->restarts++;
-        forget(read);
+        reset(read);
     }
     if (read->revision == 0) {
         read->revision = sr_view_revision(view);
@@ -138,7 +138,7 @@ static int read_ranges(struct sr_txn_read *read, struct sr_view *view, struct sr
         if (read->range == NULL) {
             begin_range(read);
         }
-        int status = sr_range_go_on(read->range, view, work, ret_error, err);
+        int status = sr_range_continue(read->range, view, work, ret_error, err);
         if (status == SR_OK && read->body.size > SR_RESPONSE_BYTES_MAX) {
             status = reject_read(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
         }
@@ -158,7 +158,7 @@ int sr_txn_read_step(struct sr_txn_read *read, struct sr_view *view, size_t work
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_work work = {.left = work_max, .compacted = -1};
-    int status = enter(read, view, ret_error, err);
+    int status = start_or_restart(read, view, ret_error, err);
     if (status == SR_OK && !read->decided) {
         status = decide(read, view, &work, ret_error, err);
     }
@@ -189,7 +189,7 @@ size_t sr_txn_read_held_bytes(const struct sr_txn_read *read)
 
 /* ---- Weighing ---- */
 
-struct sr_txn_weight {
+struct sr_txn_cost {
     const Etcdserverpb__TxnRequest *request;
     struct sr_txn_path path;
     bool decided;
@@ -197,57 +197,57 @@ struct sr_txn_weight {
     size_t left;
 };
 
-struct sr_txn_weight *sr_txn_weight_new(const Etcdserverpb__TxnRequest *request)
+struct sr_txn_cost *sr_txn_cost_new(const Etcdserverpb__TxnRequest *request)
 {
-    struct sr_txn_weight *weight = sr_zalloc(sizeof(*weight));
-    weight->request = request;
-    weight->counts_deleted = sr_txn_counts_deleted(request);
-    weight->left = SR_TXN_WORK_MAX;
-    return weight;
+    struct sr_txn_cost *cost = sr_zalloc(sizeof(*cost));
+    cost->request = request;
+    cost->counts_deleted = sr_txn_counts_deleted(request);
+    cost->left = SR_TXN_COST_MAX;
+    return cost;
 }
 
-void sr_txn_weight_free(struct sr_txn_weight *weight)
+void sr_txn_cost_free(struct sr_txn_cost *cost)
 {
-    if (weight != NULL) {
-        sr_txn_path_close(&weight->path);
-        sr_free(weight);
+    if (cost != NULL) {
+        sr_txn_path_close(&cost->path);
+        sr_free(cost);
     }
 }
 
 /* On a node with little memory, begin a second pass. Apply holds all keys of a delete in memory, on
  * every member and again after a restart, so a delete that does not fit must not reach the log. */
-static bool begin_memory_pass(struct sr_txn_weight *weight)
+static bool begin_memory_pass(struct sr_txn_cost *cost)
 {
     size_t keys_max = sr_budget(SR_BUDGET_WRITE_KEYS);
-    if (weight->path.for_memory || keys_max == SIZE_MAX) {
+    if (cost->path.for_memory || keys_max == SIZE_MAX) {
         return false;
     }
-    weight->path.for_memory = true;
-    weight->path.weighed = 0;
-    weight->counts_deleted = false;
-    weight->left = keys_max;
+    cost->path.for_memory = true;
+    cost->path.estimated = 0;
+    cost->counts_deleted = false;
+    cost->left = keys_max;
     return true;
 }
 
-int sr_txn_weight_step(struct sr_txn_weight *weight, struct sr_view *view, size_t work_max,
+int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work_max,
                        enum sr_api_error *ret_error, struct sr_err *err)
 {
-    size_t granted = work_max < weight->left ? work_max : weight->left;
+    size_t granted = work_max < cost->left ? work_max : cost->left;
     struct sr_work work = {.left = granted, .compacted = sr_view_compact_revision(view)};
     int status = SR_OK;
-    if (!weight->decided) {
-        status = sr_txn_path_decide(&weight->path, weight->request, view, INT64_MAX, &work, err);
-        weight->decided = status == SR_OK;
+    if (!cost->decided) {
+        status = sr_txn_path_decide(&cost->path, cost->request, view, INT64_MAX, &work, err);
+        cost->decided = status == SR_OK;
     }
     if (status == SR_OK) {
-        status = sr_txn_path_weigh(&weight->path, weight->request, view, &work, err);
+        status = sr_txn_path_estimate(&cost->path, cost->request, view, &work, err);
     }
     /* Deleted keys always count toward the slice, so that it ends in time. */
-    weight->left -= granted - work.left - (weight->counts_deleted ? 0 : work.on_deleted);
-    if (status != SR_AGAIN || weight->left > 0) {
-        return status == SR_OK && begin_memory_pass(weight) ? SR_AGAIN : status;
+    cost->left -= granted - work.left - (cost->counts_deleted ? 0 : work.on_deleted);
+    if (status != SR_AGAIN || cost->left > 0) {
+        return status == SR_OK && begin_memory_pass(cost) ? SR_AGAIN : status;
     }
-    return weight->path.for_memory
+    return cost->path.for_memory
                ? sr_err_set(err, SR_REJECTED,
                             "strongroom: this node has memory for a write that deletes or sorts "
                             "fewer than %zu keys: use smaller ranges",

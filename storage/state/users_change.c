@@ -325,45 +325,45 @@ static enum sr_api_error disable(Strongroom__AuthState *record, bool *ret_change
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_one(struct sr_arena *arena, Strongroom__AuthState *record,
-                                    const Strongroom__AuthChange *change, bool *ret_changed)
+static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState *record,
+                                    const Strongroom__AuthChange *command, bool *ret_changed)
 {
-    switch (change->change_case) {
+    switch (command->change_case) {
     case STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE:
         return enable(record, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE:
         return disable(record, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_ADD:
-        return add_user(arena, record, change->user_add, ret_changed);
+        return add_user(arena, record, command->user_add, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE:
-        return delete_user(record, change->user_delete->name, ret_changed);
+        return delete_user(record, command->user_delete->name, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_PASSWORD:
-        return change_password(record, change->user_password, ret_changed);
+        return change_password(record, command->user_password, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_GRANT:
-        return grant_role(arena, record, change->user_grant, ret_changed);
+        return grant_role(arena, record, command->user_grant, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_REVOKE:
-        return revoke_role(record, change->user_revoke, ret_changed);
+        return revoke_role(record, command->user_revoke, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_ADD:
-        return add_role(arena, record, change->role_add->name, ret_changed);
+        return add_role(arena, record, command->role_add->name, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_DELETE:
-        return delete_role(record, change->role_delete->role, ret_changed);
+        return delete_role(record, command->role_delete->role, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_GRANT:
-        return grant_permission(arena, record, change->role_grant, ret_changed);
+        return grant_permission(arena, record, command->role_grant, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE:
-        return revoke_permission(record, change->role_revoke, ret_changed);
+        return revoke_permission(record, command->role_revoke, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_POLICY:
-        return set_rules(arena, record, change->policy, ret_changed);
+        return set_rules(arena, record, command->policy, ret_changed);
     default:
         return SR_API_NONE; /* a matter of the sessions */
     }
 }
 
-enum sr_api_error sr_users_change(struct sr_arena *arena, Strongroom__AuthState *record,
-                                  const Strongroom__AuthChange *change, bool *ret_changed)
+enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
+                                  const Strongroom__AuthChange *command, bool *ret_changed)
 {
     record->revision = record->epoch == 0 ? 1 : record->revision;
     *ret_changed = false;
-    enum sr_api_error error = change_one(arena, record, change, ret_changed);
+    enum sr_api_error error = dispatch(arena, record, command, ret_changed);
     if (*ret_changed) {
         record->epoch++;
         record->revision++;

@@ -13,17 +13,17 @@
 #include "proto/api_error.h"
 #include "proto/users.pb-c.h"
 
-/* Change @record as @change says. *ret_changed: whether anything has changed; only then epoch and
+/* Change @record as @command says. *ret_changed: whether anything has changed; only then epoch and
  * revision may have. Returns the error for the client, as etcd does, and then nothing has changed.
  */
-enum sr_api_error sr_users_change(struct sr_arena *arena, Strongroom__AuthState *record,
-                                  const Strongroom__AuthChange *change, bool *ret_changed);
+enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
+                                  const Strongroom__AuthChange *command, bool *ret_changed);
 
-/* The same for the sessions. @users is the record after @change, @date_ms the date of the
+/* The same for the sessions. @users is the record after @command, @wall_ms the date of the
  * command. */
-enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__SessionState *record,
+enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
                                      const Strongroom__AuthState *users,
-                                     const Strongroom__AuthChange *change, uint64_t date_ms,
+                                     const Strongroom__AuthChange *command, uint64_t wall_ms,
                                      bool *ret_changed);
 
 /* The place of @name among the users or roles of @record, or where it belongs. *ret_found: it is

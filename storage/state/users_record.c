@@ -100,7 +100,7 @@ static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t ep
 }
 
 static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct sr_arena *arena,
-                      const Strongroom__AuthChange *change, uint64_t date_ms,
+                      const Strongroom__AuthChange *command, uint64_t wall_ms,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     Strongroom__AuthState *users =
@@ -111,13 +111,13 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
     bool sessions_changed = false;
     int status = SR_OK;
     sr_check(users != NULL && sessions != NULL); /* they were checked when they were taken over */
-    *ret_error = sr_users_change(arena, users, change, &users_changed);
+    *ret_error = sr_users_execute(arena, users, command, &users_changed);
     if (*ret_error == SR_API_NONE && users_changed &&
         protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX) {
         *ret_error = SR_API_USERS_FULL;
     }
     if (*ret_error == SR_API_NONE) {
-        *ret_error = sr_sessions_change(arena, sessions, users, change, date_ms, &sessions_changed);
+        *ret_error = sr_sessions_execute(arena, sessions, users, command, wall_ms, &sessions_changed);
     }
     if (*ret_error == SR_API_NONE && users_changed) {
         struct sr_system_record *next = pack(&users->base, users->epoch);
@@ -132,7 +132,7 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
 }
 
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
-                   const Strongroom__AuthChange *change, uint64_t date_ms,
+                   const Strongroom__AuthChange *command, uint64_t wall_ms,
                    enum sr_api_error *ret_error, struct sr_err *err)
 {
     if (store->options.feature_level < SR_FEATURE_LEVEL_LEASES) {
@@ -142,7 +142,7 @@ int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
     }
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
-    int status = apply_both(store, hash, &arena, change, date_ms, ret_error, err);
+    int status = apply_both(store, hash, &arena, command, wall_ms, ret_error, err);
     sr_arena_close(&arena);
     return status;
 }

@@ -16,11 +16,11 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
 /* Whether authentication is on: a fact that the part with the users keeps ready. */
 enum { SR_USERS_ENABLED };
 
-/* Apply thread: execute @change of a command with the date @date_ms, which belongs to the entry
+/* Apply thread: execute @command of a command with the date @wall_ms, which belongs to the entry
  * being applied. Fails only if the store fails, or with SR_FORMAT when this node acts at a lower
  * feature level. */
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
-                   const Strongroom__AuthChange *change, uint64_t date_ms,
+                   const Strongroom__AuthChange *command, uint64_t wall_ms,
                    enum sr_api_error *ret_error, struct sr_err *err);
 
 #endif

@@ -53,7 +53,7 @@ static int read_file(const char *path, char *text, size_t *ret_size, struct sr_e
     int status = SR_OK;
     if (fstat(fd, &info) != 0 || !S_ISREG(info.st_mode)) {
         status = sr_err_set(err, SR_INVALID, "credentials file %s: not a file", path);
-    } else if (sr_secret_file_is_open(&info)) {
+    } else if (sr_secret_file_is_exposed(&info)) {
         status = sr_err_set(err, SR_REJECTED,
                             "credentials file %s: mode %04o lets others at it; run: chmod 0600 %s",
                             path, (unsigned)info.st_mode & 07777u, path);

@@ -45,7 +45,7 @@ static bool is_profile(struct sr_bytes section, const char *profile)
     return section.size == strlen(profile) && memcmp(section.data, profile, section.size) == 0;
 }
 
-static bool keep(char *out, size_t size_max, struct sr_bytes value)
+static bool copy_value(char *out, size_t size_max, struct sr_bytes value)
 {
     if (value.size >= size_max) {
         return false;
@@ -62,13 +62,13 @@ static bool keep(char *out, size_t size_max, struct sr_bytes value)
 
 /* Read "2026-11-23T10:00:00Z", with any zone, with or without fractions. If it is not understood,
  * there is no expiry time: the server will say when the credentials have expired. */
-static void keep_time(uint64_t *out_ms, struct sr_bytes value)
+static void parse_time(uint64_t *out_ms, struct sr_bytes value)
 {
     char text[40];
     struct tm when = {0};
     struct tm zone = {0};
     const char *rest =
-        keep(text, sizeof(text), value) ? strptime(text, "%Y-%m-%dT%H:%M:%S", &when) : NULL;
+        copy_value(text, sizeof(text), value) ? strptime(text, "%Y-%m-%dT%H:%M:%S", &when) : NULL;
     if (rest != NULL && *rest == '.') {
         rest += 1 + strspn(rest + 1, "0123456789");
     }
@@ -83,17 +83,17 @@ bool sr_credentials_set(struct sr_credentials *ret, struct sr_bytes name, struct
 {
     value = trim(value);
     if (is_name(name, "aws_access_key_id") || is_name(name, "AccessKeyId")) {
-        return keep(ret->access_key, sizeof(ret->access_key), value);
+        return copy_value(ret->access_key, sizeof(ret->access_key), value);
     }
     if (is_name(name, "aws_secret_access_key") || is_name(name, "SecretAccessKey")) {
-        return keep(ret->secret_key, sizeof(ret->secret_key), value);
+        return copy_value(ret->secret_key, sizeof(ret->secret_key), value);
     }
     if (is_name(name, "aws_session_token") || is_name(name, "aws_security_token") ||
         is_name(name, "SessionToken") || is_name(name, "Token")) {
-        return keep(ret->session_token, sizeof(ret->session_token), value);
+        return copy_value(ret->session_token, sizeof(ret->session_token), value);
     }
     if (is_name(name, "Expiration")) {
-        keep_time(&ret->expires_ms, value);
+        parse_time(&ret->expires_ms, value);
     }
     return true;
 }
@@ -113,7 +113,7 @@ static struct sr_bytes next_line(struct sr_bytes *text)
 static int parse_lines(struct sr_bytes text, const char *profile, struct sr_credentials *ret,
                        struct sr_err *err)
 {
-    bool ours = true; /* before any section */
+    bool in_profile = true; /* before any section */
     bool found = false;
     for (unsigned number = 1; text.size > 0; number++) {
         struct sr_bytes line = next_line(&text);
@@ -121,14 +121,14 @@ static int parse_lines(struct sr_bytes text, const char *profile, struct sr_cred
             continue;
         }
         if (line.data[0] == '[' && line.data[line.size - 1] == ']' && line.size > 2) {
-            ours = is_profile(trim((struct sr_bytes){line.data + 1, line.size - 2}), profile);
+            in_profile = is_profile(trim((struct sr_bytes){line.data + 1, line.size - 2}), profile);
             continue;
         }
         const uint8_t *equals = memchr(line.data, '=', line.size);
-        if (equals == NULL && ours) {
+        if (equals == NULL && in_profile) {
             return sr_err_set(err, SR_INVALID, "line %u has no \"=\"", number);
         }
-        if (ours) {
+        if (in_profile) {
             size_t before = (size_t)(equals - line.data);
             found = true;
             if (!sr_credentials_set(ret, trim((struct sr_bytes){line.data, before}),
@@ -145,14 +145,14 @@ static int parse_lines(struct sr_bytes text, const char *profile, struct sr_cred
 #define DEPTH_MAX 4
 
 /* Also accept credentials in an inner object, as AssumeRole returns them. */
-static bool take_object(json_t *object, struct sr_credentials *ret, unsigned depth)
+static bool parse_object(json_t *object, struct sr_credentials *ret, unsigned depth)
 {
     bool good = depth < DEPTH_MAX;
     for (void *at = json_object_iter(object); good && at != NULL;
          at = json_object_iter_next(object, at)) {
         json_t *value = json_object_iter_value(at);
         if (json_is_object(value)) {
-            good = take_object(value, ret, depth + 1);
+            good = parse_object(value, ret, depth + 1);
         } else if (json_is_string(value)) {
             good =
                 sr_credentials_set(ret, sr_bytes_of(json_object_iter_key(at)), sr_json_utf8(value));
@@ -165,7 +165,7 @@ static int parse_json(struct sr_bytes text, struct sr_credentials *ret, struct s
 {
     struct sr_json_tree tree;
     int status = sr_json_parse(text, &tree, err);
-    if (status == SR_OK && (tree.size < text.size || !take_object(tree.root, ret, 0))) {
+    if (status == SR_OK && (tree.size < text.size || !parse_object(tree.root, ret, 0))) {
         status = sr_err_set(err, SR_INVALID, "not JSON with credentials");
     }
     json_decref(tree.root);

@@ -201,12 +201,12 @@ static void detached_put_abort(struct sr_target_put *put)
 }
 
 static int detached_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-                        sr_target_take_cb take, void *arg, struct sr_err *err)
+                        sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     struct job job = job_of(GET, name);
     job.offset = offset;
     job.size = size;
-    return run_on_worker(target, &job, take, arg, err);
+    return run_on_worker(target, &job, on_data, arg, err);
 }
 
 static int detached_head(struct sr_target *target, const char *name, struct sr_target_object *ret,

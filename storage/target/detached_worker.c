@@ -48,7 +48,7 @@ static int flush_objects(struct listing *listing, struct sr_err *err)
     return status;
 }
 
-static int take_object(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int collect_object(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct listing *listing = arg;
     sr_buf_append(&listing->objects, object, sizeof(*object));
@@ -60,7 +60,7 @@ static int list(struct sr_detached_worker *worker, struct job *job)
 {
     struct listing listing = {.worker = worker};
     int status =
-        worker->inner->kind->list(worker->inner, job->name, take_object, &listing, &job->err);
+        worker->inner->kind->list(worker->inner, job->name, collect_object, &listing, &job->err);
     if (status == SR_OK) {
         status = flush_objects(&listing, &job->err);
     }

@@ -18,34 +18,34 @@ int sr_file_sync(int fd, struct sr_err *err)
     return is_synced ? SR_OK : sr_file_fail(err, "sync the directory");
 }
 
-static int step_failed(int parent, const char *part, struct sr_err *err)
+static int step_failed(int parent, const char *component, struct sr_err *err)
 {
     int failed = errno;
     struct stat info;
-    if (fstatat(parent, part, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(info.st_mode)) {
-        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and none is followed", part);
+    if (fstatat(parent, component, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(info.st_mode)) {
+        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and none is followed", component);
     }
-    return sr_err_errno(err, sr_file_meaning(failed), failed, "its directory");
+    return sr_err_errno(err, sr_file_errno_status(failed), failed, "its directory");
 }
 
-/* Open directory @part in @parent. */
-static int step(int parent, const char *part, bool make, int *ret_fd, struct sr_err *err)
+/* Open directory @component in @parent. */
+static int step(int parent, const char *component, bool make, int *ret_fd, struct sr_err *err)
 {
-    if (make && mkdirat(parent, part, 0700) != 0 && errno != EEXIST) {
+    if (make && mkdirat(parent, component, 0700) != 0 && errno != EEXIST) {
         return sr_file_fail(err, "make a directory for it");
     }
     int status = make ? sr_file_sync(parent, err) : SR_OK;
     if (status != SR_OK) {
         return status;
     }
-    *ret_fd = openat(parent, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    return *ret_fd >= 0 ? SR_OK : step_failed(parent, part, err);
+    *ret_fd = openat(parent, component, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    return *ret_fd >= 0 ? SR_OK : step_failed(parent, component, err);
 }
 
-int sr_file_enter(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
+int sr_file_open_parent(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
                   struct sr_err *err)
 {
-    char part[SR_TARGET_NAME_MAX + 1];
+    char component[SR_TARGET_NAME_MAX + 1];
     int status = SR_OK;
     int fd = open(sr_file_target_of(target)->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
@@ -54,8 +54,8 @@ int sr_file_enter(struct sr_target *target, const char *name, bool make, struct 
     for (const char *slash = strchr(name, '/'); slash != NULL && status == SR_OK;
          slash = strchr(name, '/')) {
         int next = -1;
-        (void)snprintf(part, sizeof(part), "%.*s", (int)(slash - name), name);
-        status = step(fd, part, make, &next, err);
+        (void)snprintf(component, sizeof(component), "%.*s", (int)(slash - name), name);
+        status = step(fd, component, make, &next, err);
         close(fd);
         fd = next;
         name = slash + 1;

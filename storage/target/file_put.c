@@ -115,7 +115,7 @@ static int publish_file(struct file_put *put, struct sr_err *err)
     if (fsync(put->fd) != 0) {
         return sr_file_fail(err, "sync");
     }
-    int status = sr_file_enter(put->base.target, put->base.name, true, &location, err);
+    int status = sr_file_open_parent(put->base.target, put->base.name, true, &location, err);
     if (status != SR_OK) {
         return status;
     }

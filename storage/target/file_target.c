@@ -32,7 +32,7 @@
 /* ---- Errors ---- */
 
 /* Translate an errno of the target's file system. SR_IO becomes SR_NO_SPACE by itself. */
-int sr_file_meaning(int number)
+int sr_file_errno_status(int number)
 {
     if (number != ENOSPC && number != EDQUOT && sr_err_is_shortage(number)) {
         return SR_AGAIN; /* our own limit: the target is not full */
@@ -96,19 +96,19 @@ void sr_file_describe(const char *name, const struct stat *info, struct sr_targe
 
 static int check_range(const struct stat *info, uint64_t offset, uint64_t *size, struct sr_err *err)
 {
-    uint64_t there = (uint64_t)info->st_size;
+    uint64_t file_size = (uint64_t)info->st_size;
     if (!S_ISREG(info->st_mode)) {
         return sr_err_set(err, SR_NOT_FOUND, "that is no file");
     }
-    if (offset > there || *size > there - offset) {
-        return sr_err_set(err, SR_INVALID, "it has %llu bytes only", (unsigned long long)there);
+    if (offset > file_size || *size > file_size - offset) {
+        return sr_err_set(err, SR_INVALID, "it has %llu bytes only", (unsigned long long)file_size);
     }
-    *size = *size == 0 ? there - offset : *size;
+    *size = *size == 0 ? file_size - offset : *size;
     return SR_OK;
 }
 
 static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_t size,
-                      sr_target_take_cb take, void *arg, struct sr_err *err)
+                      sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
     uint8_t *data = sr_alloc(SR_FILE_TRANSFER_BYTES);
@@ -131,7 +131,7 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
             target->stats.received_bytes += (uint64_t)got;
             atomic_fetch_add_explicit(&target->moved_bytes, (unsigned long long)got,
                                       memory_order_relaxed);
-            status = take(arg, data, (size_t)got, err);
+            status = on_data(arg, data, (size_t)got, err);
             (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)got, &target->cancelled);
         }
     }
@@ -140,11 +140,11 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
 }
 
 static int file_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-                    sr_target_take_cb take, void *arg, struct sr_err *err)
+                    sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     struct sr_file_location location;
     struct stat info;
-    int status = sr_file_enter(target, name, false, &location, err);
+    int status = sr_file_open_parent(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
@@ -157,7 +157,7 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
         status = check_range(&info, offset, &size, err);
     }
     if (status == SR_OK) {
-        status = read_range(target, fd, offset, size, take, arg, err);
+        status = read_range(target, fd, offset, size, on_data, arg, err);
     }
     if (fd >= 0) {
         close(fd);
@@ -172,7 +172,7 @@ static int file_head(struct sr_target *target, const char *name, struct sr_targe
 {
     struct sr_file_location location;
     struct stat info;
-    int status = sr_file_enter(target, name, false, &location, err);
+    int status = sr_file_open_parent(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
@@ -219,7 +219,7 @@ static int file_list(struct sr_target *target, const char *prefix, sr_target_eac
 static int file_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
     struct sr_file_location location;
-    int status = sr_file_enter(target, name, false, &location, err);
+    int status = sr_file_open_parent(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }

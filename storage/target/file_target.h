@@ -33,8 +33,8 @@ static inline struct sr_file_target *sr_file_target_of(struct sr_target *target)
 }
 
 /* Translate an errno of the target's file system into a status. */
-int sr_file_meaning(int number);
-#define sr_file_fail(err, ...) sr_err_errno(err, sr_file_meaning(errno), errno, __VA_ARGS__)
+int sr_file_errno_status(int number);
+#define sr_file_fail(err, ...) sr_err_errno(err, sr_file_errno_status(errno), errno, __VA_ARGS__)
 
 /* SR_CLOSED when the target was cancelled. */
 int sr_file_check_cancelled(const struct sr_target *target, struct sr_err *err);
@@ -50,7 +50,7 @@ struct sr_file_location {
 };
 /* Open the directory of @name; @ret points into @name. With @make, missing directories are created.
  * SR_REJECTED: there is a symbolic link on the way. */
-int sr_file_enter(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
+int sr_file_open_parent(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
                   struct sr_err *err);
 /* Sync the directory @fd. */
 int sr_file_sync(int fd, struct sr_err *err);

@@ -50,7 +50,7 @@ static bool may_match(const char *name, const char *prefix)
     return strncmp(name, prefix, name_size < prefix_size ? name_size : prefix_size) == 0;
 }
 
-static void sort_in(DIR *dir, const struct dirent *entry, const char *parent, const char *prefix,
+static void classify_entry(DIR *dir, const struct dirent *entry, const char *parent, const char *prefix,
                     struct sr_file_names *files, struct sr_file_names *dirs)
 {
     char name[SR_TARGET_NAME_MAX + 1];
@@ -84,7 +84,7 @@ static int walk_one(const char *root, const char *parent, const char *prefix,
     }
     errno = 0;
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        sort_in(dir, entry, parent, prefix, files, dirs);
+        classify_entry(dir, entry, parent, prefix, files, dirs);
         errno = 0;
     }
     int status = errno == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read the directory");

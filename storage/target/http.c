@@ -111,9 +111,9 @@ static size_t on_body(char *data, size_t one, size_t size, void *arg)
     size *= one;
     exchange->received_bytes += size;
     atomic_fetch_add_explicit(exchange->moved_bytes, size, memory_order_relaxed);
-    if (exchange->take != NULL && response->status >= 200 && response->status < 300) {
-        exchange->take_status = exchange->take(exchange->take_arg, response, data, size);
-        return exchange->take_status == SR_OK ? size : 0;
+    if (exchange->on_data != NULL && response->status >= 200 && response->status < 300) {
+        exchange->data_status = exchange->on_data(exchange->data_arg, response, data, size);
+        return exchange->data_status == SR_OK ? size : 0;
     }
     if (size > SR_HTTP_RESPONSE_BYTES_MAX - response->body.size) {
         exchange->response_too_large = true;
@@ -124,7 +124,7 @@ static size_t on_body(char *data, size_t one, size_t size, void *arg)
 }
 
 /* On a slow link, data that libcurl has sent may still wait in the kernel. */
-static uint64_t arrived(const struct sr_http_exchange *exchange, curl_off_t sent)
+static uint64_t acked_bytes(const struct sr_http_exchange *exchange, curl_off_t sent)
 {
     curl_socket_t fd = CURL_SOCKET_BAD;
     int waiting = 0;
@@ -147,7 +147,7 @@ static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_o
         return 1;
     }
     exchange->stall_reason = sr_stall_detector_check(
-        &exchange->stall_detector, (uint64_t)down + arrived(exchange, up), sr_clock_monotonic_ns());
+        &exchange->stall_detector, (uint64_t)down + acked_bytes(exchange, up), sr_clock_monotonic_ns());
     return exchange->stall_reason != NULL;
 }
 
@@ -217,7 +217,7 @@ static void clear(struct sr_http_exchange *exchange)
 {
     sr_http_response_clear(&exchange->response);
     exchange->done = false;
-    exchange->take_status = SR_OK;
+    exchange->data_status = SR_OK;
     exchange->result = CURLE_OK;
     exchange->reason[0] = 0;
     exchange->sent_bytes = 0;
@@ -263,7 +263,7 @@ static void detach(struct sr_http *http, struct sr_http_exchange *exchange)
 }
 
 /* How many have finished. */
-static unsigned take_finished(struct sr_http *http)
+static unsigned collect_finished(struct sr_http *http)
 {
     unsigned count = 0;
     int left = 0;
@@ -290,10 +290,10 @@ void sr_http_step(struct sr_http *http, unsigned wait_ms)
 {
     int running = 0;
     curl_multi_perform(http->multi, &running);
-    if (take_finished(http) == 0 && wait_ms > 0) {
+    if (collect_finished(http) == 0 && wait_ms > 0) {
         curl_multi_poll(http->multi, NULL, 0, (int)wait_ms, NULL);
         curl_multi_perform(http->multi, &running);
-        take_finished(http);
+        collect_finished(http);
     }
 }
 

@@ -65,14 +65,14 @@ struct sr_http_exchange {
     bool ignore_cancel;       /* goes on when options.cancelled is set */
     bool is_long_running;            /* the answer may take minutes (patience.h) */
     /* Receives the body of a successful answer piece by piece; NULL: it goes into answer.body. Any
-     * result but SR_OK ends the exchange and is stored in take_status. */
-    int (*take)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
-    void *take_arg;
+     * result but SR_OK ends the exchange and is stored in data_status. */
+    int (*on_data)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
+    void *data_arg;
     atomic_ullong *moved_bytes; /* rises with what is sent and received */
 
     /* ---- Filled in ---- */
     bool done;
-    int take_status;
+    int data_status;
     CURLcode result;
     char reason[CURL_ERROR_SIZE]; /* libcurl's sentence when result is not CURLE_OK */
     struct sr_http_response response;

@@ -15,7 +15,7 @@
 #include "storage/target/http.h"
 
 /* Copy the value of @line, trimmed and cut to @size. False: it is not header @name. */
-static bool take_header(const char *line, size_t line_size, const char *name, char *out,
+static bool match_header(const char *line, size_t line_size, const char *name, char *out,
                         size_t size)
 {
     size_t at = strlen(name);
@@ -35,7 +35,7 @@ static bool take_header(const char *line, size_t line_size, const char *name, ch
 }
 
 /* Read the number at *text, and move *text behind it. False: there is none. */
-static bool take_number(const char **text, uint64_t *ret)
+static bool parse_number(const char **text, uint64_t *ret)
 {
     char *end = NULL;
     if (**text < '0' || **text > '9') {
@@ -48,15 +48,15 @@ static bool take_number(const char **text, uint64_t *ret)
 }
 
 /* "bytes BEGIN-END/TOTAL" */
-static bool take_range(const char *text, uint64_t *ret_begin, uint64_t *ret_total)
+static bool parse_range(const char *text, uint64_t *ret_begin, uint64_t *ret_total)
 {
     uint64_t end = 0;
     if (strncmp(text, "bytes ", 6) != 0) {
         return false;
     }
     text += 6;
-    return take_number(&text, ret_begin) && *text++ == '-' && take_number(&text, &end) &&
-           *text++ == '/' && take_number(&text, ret_total);
+    return parse_number(&text, ret_begin) && *text++ == '-' && parse_number(&text, &end) &&
+           *text++ == '/' && parse_number(&text, ret_total);
 }
 
 static uint64_t time_of(const char *text)
@@ -80,38 +80,38 @@ static void clean_region(char *region)
     }
 }
 
-static void take_value(struct sr_http_response *response, const char *line, size_t size)
+static void parse_header(struct sr_http_response *response, const char *line, size_t size)
 {
     char value[SR_HTTP_VALUE_MAX];
     const char *text = value;
     uint64_t begin = 0, number = 0;
-    if (take_header(line, size, "etag", response->etag, sizeof(response->etag)) ||
-        take_header(line, size, "x-amz-version-id", response->version, sizeof(response->version))) {
+    if (match_header(line, size, "etag", response->etag, sizeof(response->etag)) ||
+        match_header(line, size, "x-amz-version-id", response->version, sizeof(response->version))) {
         return;
     }
-    if (take_header(line, size, "x-amz-bucket-region", response->region, sizeof(response->region))) {
+    if (match_header(line, size, "x-amz-bucket-region", response->region, sizeof(response->region))) {
         clean_region(response->region);
         return;
     }
-    if (take_header(line, size, "content-length", value, sizeof(value))) {
-        response->has_length = take_number(&text, &response->length);
-    } else if (take_header(line, size, "content-range", value, sizeof(value))) {
-        if (take_range(value, &begin, &number)) {
+    if (match_header(line, size, "content-length", value, sizeof(value))) {
+        response->has_length = parse_number(&text, &response->length);
+    } else if (match_header(line, size, "content-range", value, sizeof(value))) {
+        if (parse_range(value, &begin, &number)) {
             response->range_begin = begin;
             response->range_total = number;
         }
-    } else if (take_header(line, size, "retry-after", value, sizeof(value))) {
+    } else if (match_header(line, size, "retry-after", value, sizeof(value))) {
         /* A date: our own patience will do. */
-        bool is_number = take_number(&text, &number) && number <= UINT_MAX;
+        bool is_number = parse_number(&text, &number) && number <= UINT_MAX;
         response->retry_after_s = is_number ? (unsigned)number : 0;
-    } else if (take_header(line, size, "date", value, sizeof(value))) {
+    } else if (match_header(line, size, "date", value, sizeof(value))) {
         response->date_ms = time_of(value);
-    } else if (take_header(line, size, "last-modified", value, sizeof(value))) {
+    } else if (match_header(line, size, "last-modified", value, sizeof(value))) {
         response->modified_ms = time_of(value);
-    } else if (take_header(line, size, "x-amz-object-lock-retain-until-date", value,
+    } else if (match_header(line, size, "x-amz-object-lock-retain-until-date", value,
                            sizeof(value))) {
         response->retain_until_ms = time_of(value);
-    } else if (take_header(line, size, "x-amz-object-lock-legal-hold", value, sizeof(value))) {
+    } else if (match_header(line, size, "x-amz-object-lock-legal-hold", value, sizeof(value))) {
         response->object_lock_held = strcasecmp(value, "ON") == 0;
     }
 }
@@ -150,7 +150,7 @@ size_t sr_http_on_header(char *line, size_t one, size_t size, void *arg)
             return 0;
         }
     } else {
-        take_value(&exchange->response, line, size);
+        parse_header(&exchange->response, line, size);
     }
     return size;
 }

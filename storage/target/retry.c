@@ -11,37 +11,37 @@
 #define WAIT_MS_MAX     20000u
 #define RETRY_AFTER_MAX 60u
 
-struct sr_verdict sr_retry_transport(CURLcode result)
+struct sr_retry_decision sr_retry_transport(CURLcode result)
 {
     switch (result) {
     case CURLE_OK:
-        return (struct sr_verdict){.status = SR_OK};
+        return (struct sr_retry_decision){.status = SR_OK};
     case CURLE_OPERATION_TIMEDOUT:
-        return (struct sr_verdict){.status = SR_TIMEOUT, .retry = true};
+        return (struct sr_retry_decision){.status = SR_TIMEOUT, .retry = true};
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_ISSUER_ERROR:
     case CURLE_SSL_PINNEDPUBKEYNOTMATCH:
-        return (struct sr_verdict){.status = SR_REJECTED,
-                                   .advice = "is ca_file the CA of that server?"};
+        return (struct sr_retry_decision){.status = SR_REJECTED,
+                                   .hint = "is ca_file the CA of that server?"};
     case CURLE_SSL_CACERT_BADFILE:
     case CURLE_URL_MALFORMAT:
     case CURLE_UNSUPPORTED_PROTOCOL:
     case CURLE_BAD_FUNCTION_ARGUMENT:
     case CURLE_UNKNOWN_OPTION:
-        return (struct sr_verdict){.status = SR_INVALID};
+        return (struct sr_retry_decision){.status = SR_INVALID};
     case CURLE_WEIRD_SERVER_REPLY:
-        return (struct sr_verdict){.status = SR_FORMAT};
+        return (struct sr_retry_decision){.status = SR_FORMAT};
     default: /* sockets, names, handshakes, answers that end early */
-        return (struct sr_verdict){.status = SR_NETWORK, .retry = true};
+        return (struct sr_retry_decision){.status = SR_NETWORK, .retry = true};
     }
 }
 
-struct known {
+struct known_errors {
     const char *code;
-    struct sr_verdict verdict;
+    struct sr_retry_decision decision;
 };
 
-static const struct known known[] = {
+static const struct known_errors known_errors[] = {
     {"ExpiredToken", {SR_REJECTED, true, true, "the session token has expired"}},
     {"ExpiredTokenException", {SR_REJECTED, true, true, "the session token has expired"}},
     {"TokenRefreshRequired", {SR_REJECTED, true, true, "the session token has expired"}},
@@ -65,60 +65,60 @@ static const struct known known[] = {
     {"AuthorizationHeaderMalformed", {SR_REJECTED, false, false, "is it the bucket's region?"}},
 };
 
-static struct sr_verdict by_number(long http_status)
+static struct sr_retry_decision classify_status(long http_status)
 {
     switch (http_status) {
     case 408:
-        return (struct sr_verdict){.status = SR_TIMEOUT, .retry = true};
+        return (struct sr_retry_decision){.status = SR_TIMEOUT, .retry = true};
     case 425:
     case 429:
     case 500:
     case 502:
     case 503:
     case 504:
-        return (struct sr_verdict){.status = SR_AGAIN, .retry = true};
+        return (struct sr_retry_decision){.status = SR_AGAIN, .retry = true};
     case 507:
-        return (struct sr_verdict){.status = SR_NO_SPACE};
+        return (struct sr_retry_decision){.status = SR_NO_SPACE};
     case 301:
     case 302:
     case 307:
     case 308:
-        return (struct sr_verdict){.status = SR_REJECTED,
-                                   .advice = "the bucket is in another region"};
+        return (struct sr_retry_decision){.status = SR_REJECTED,
+                                   .hint = "the bucket is in another region"};
     case 401:
     case 403:
-        return (struct sr_verdict){.status = SR_REJECTED, .retry = true, .credentials = true};
+        return (struct sr_retry_decision){.status = SR_REJECTED, .retry = true, .credentials = true};
     case 407:
     case 409:
-        return (struct sr_verdict){.status = SR_REJECTED};
+        return (struct sr_retry_decision){.status = SR_REJECTED};
     case 404:
     case 410:
-        return (struct sr_verdict){.status = SR_NOT_FOUND};
+        return (struct sr_retry_decision){.status = SR_NOT_FOUND};
     case 411:
     case 413:
-        return (struct sr_verdict){.status = SR_LIMIT};
+        return (struct sr_retry_decision){.status = SR_LIMIT};
     case 412:
-        return (struct sr_verdict){.status = SR_EXISTS};
+        return (struct sr_retry_decision){.status = SR_EXISTS};
     case 416:
-        return (struct sr_verdict){.status = SR_INVALID};
+        return (struct sr_retry_decision){.status = SR_INVALID};
     default:
-        return (struct sr_verdict){.status = SR_FORMAT};
+        return (struct sr_retry_decision){.status = SR_FORMAT};
     }
 }
 
-struct sr_verdict sr_retry_response(long http_status, const char *code)
+struct sr_retry_decision sr_retry_response(long http_status, const char *code)
 {
     if (http_status >= 200 && http_status < 300 && code[0] == 0) {
-        return (struct sr_verdict){.status = SR_OK};
+        return (struct sr_retry_decision){.status = SR_OK};
     }
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-        if (strcmp(known[i].code, code) == 0) {
-            return known[i].verdict;
+    for (size_t i = 0; i < sizeof(known_errors) / sizeof(known_errors[0]); i++) {
+        if (strcmp(known_errors[i].code, code) == 0) {
+            return known_errors[i].decision;
         }
     }
     /* A successful status with an error in the body: S3 began to answer before it knew the result.
      */
-    return by_number(http_status >= 200 && http_status < 300 ? 500 : http_status);
+    return classify_status(http_status >= 200 && http_status < 300 ? 500 : http_status);
 }
 
 uint64_t sr_retry_wait_ms(unsigned attempt, unsigned retry_after_s, uint64_t random)

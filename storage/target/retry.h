@@ -12,17 +12,17 @@
 
 #include "base/err.h"
 
-struct sr_verdict {
+struct sr_retry_decision {
     int status;         /* the final status if it is not tried again; SR_OK: it succeeded */
     bool retry;         /* another attempt may help */
     bool credentials;   /* ... but only with other credentials */
-    const char *advice; /* a hint for people, to append to the error; NULL: none */
+    const char *hint; /* a hint for people, to append to the error; NULL: none */
 };
 
 /* Judge an exchange without an answer, or with an incomplete one. */
-struct sr_verdict sr_retry_transport(CURLcode result);
+struct sr_retry_decision sr_retry_transport(CURLcode result);
 /* Judge an answer. @code is S3's error code ("SlowDown"), "" when there was none. */
-struct sr_verdict sr_retry_response(long http_status, const char *code);
+struct sr_retry_decision sr_retry_response(long http_status, const char *code);
 
 /* How long to wait before attempt @attempt (from 2). If the server sent @retry_after_s, it is that
  * (at most 60 s) and a little more. Otherwise it is 200 ms, doubled each time up to 20 s; @random

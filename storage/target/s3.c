@@ -26,17 +26,17 @@
 
 /* ---- The configuration ---- */
 
-/* Whether @text has between @min and @max characters, all of them from @good. */
-static bool consists_of(const char *text, const char *good, size_t min, size_t max)
+/* Whether @text has between @min and @max characters, all of them from @allowed. */
+static bool consists_of(const char *text, const char *allowed, size_t min, size_t max)
 {
     size_t size = strlen(text);
-    return size >= min && size <= max && strspn(text, good) == size;
+    return size >= min && size <= max && strspn(text, allowed) == size;
 }
 
 /* Whether @text can be one part of a path, which is encoded later. Ceph has "TENANT:BUCKET", and
  * Swift allows nearly anything. But nobody has control characters, and "." and ".." have a meaning
  * of their own. */
-static bool is_part(const char *text, size_t size)
+static bool is_path_component(const char *text, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f || text[i] == '\\') {
@@ -49,15 +49,15 @@ static bool is_part(const char *text, size_t size)
 static bool is_prefix(const char *text)
 {
     size_t size = strcspn(text, "/");
-    while (is_part(text, size) && text[size] == '/') {
+    while (is_path_component(text, size) && text[size] == '/') {
         text += size + 1;
         size = strcspn(text, "/");
     }
-    return is_part(text, size);
+    return is_path_component(text, size);
 }
 
 /* Split "s3://BUCKET/PREFIX" into bucket and prefix. */
-static int take_url(struct sr_s3 *s3, const char *url, struct sr_err *err)
+static int parse_url(struct sr_s3 *s3, const char *url, struct sr_err *err)
 {
     const char *bucket = url + strlen("s3://");
     size_t size = strcspn(bucket, "/");
@@ -66,7 +66,7 @@ static int take_url(struct sr_s3 *s3, const char *url, struct sr_err *err)
                           sizeof(s3->bucket) - 1);
     }
     memcpy(s3->bucket, bucket, size);
-    if (!is_part(bucket, size) || strcspn(s3->bucket, "?#") != size) {
+    if (!is_path_component(bucket, size) || strcspn(s3->bucket, "?#") != size) {
         return sr_err_set(err, SR_INVALID, "that is no name of a bucket");
     }
     if (s3->virtual_host && !consists_of(s3->bucket, LOWER_AND_DIGITS "-", 3, 63)) {
@@ -111,13 +111,13 @@ static bool is_loopback(const char *host)
            (inet_pton(AF_INET, address, &v4) == 1 && ntohl(v4.s_addr) >> 24 == 127);
 }
 
-static int take_endpoint(struct sr_s3 *s3, const char *endpoint, bool *ret_plain,
+static int parse_endpoint(struct sr_s3 *s3, const char *endpoint, bool *ret_plain,
                          struct sr_err *err)
 {
-    char usual[128];
+    char default_endpoint[128];
     if (endpoint == NULL) {
-        snprintf(usual, sizeof(usual), "https://s3.%s.amazonaws.com", s3->region);
-        endpoint = usual;
+        snprintf(default_endpoint, sizeof(default_endpoint), "https://s3.%s.amazonaws.com", s3->region);
+        endpoint = default_endpoint;
     }
     *ret_plain = strncmp(endpoint, "http://", 7) == 0;
     if (!*ret_plain && strncmp(endpoint, "https://", 8) != 0) {
@@ -198,7 +198,7 @@ static char *copy(const char *text)
     return text == NULL ? NULL : sr_strdup(text);
 }
 
-static void take_settings(struct sr_s3 *s3, const struct sr_target_config *config)
+static void copy_settings(struct sr_s3 *s3, const struct sr_target_config *config)
 {
     s3->region = sr_strdup(config->region == NULL ? "us-east-1" : config->region);
     s3->ca_file = copy(config->ca_file);
@@ -365,12 +365,12 @@ int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **
         status = check_numbers(config, err);
     }
     if (status == SR_OK) {
-        take_settings(s3, config);
+        copy_settings(s3, config);
         s3->credentials = sr_secret_alloc(sizeof(*s3->credentials));
-        status = take_url(s3, config->url, err);
+        status = parse_url(s3, config->url, err);
     }
     if (status == SR_OK) {
-        status = take_endpoint(s3, config->endpoint, &plain, err);
+        status = parse_endpoint(s3, config->endpoint, &plain, err);
     }
     if (status == SR_OK) {
         const struct sr_http_options options = {

@@ -76,13 +76,13 @@ struct sr_s3_request {
     uint64_t bytes_per_second; /* of its body, or of the answer's */
     /* Called before each attempt, to add headers with sr_s3_header. NULL: none. */
     void (*prepare)(struct sr_s3_request *request);
-    int (*take)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
+    int (*on_data)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
     void *arg; /* of both */
 
     /* ---- Filled in ---- */
     int status; /* once ENDED */
     struct sr_err err;
-    struct sr_verdict verdict;
+    struct sr_retry_decision decision;
 
     /* ---- Own ---- */
     struct sr_s3 *s3;
@@ -90,8 +90,8 @@ struct sr_s3_request {
     unsigned attempt;           /* from 1; progress may set it back to 0 */
     unsigned credentials_count; /* of s3 when this attempt began */
     bool credentials_renewed;
-    bool settled; /* body_hash and body_md5 are there */
-    uint64_t again_ns;
+    bool has_digest; /* body_hash and body_md5 are there */
+    uint64_t retry_at_ns;
     char body_hash[SR_S3_HASH_HEX];
     char body_md5[32];    /* base64 */
     char body_sha256[48]; /* base64 */
@@ -115,7 +115,7 @@ void sr_s3_request_close(struct sr_s3_request *request);
 void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *error);
 /* @head was refused, and an answer to HEAD has no body with a reason. Send a similar request whose
  * answer has one. */
-void sr_s3_ask_why(struct sr_s3_request *head);
+void sr_s3_fetch_error_details(struct sr_s3_request *head);
 static inline struct sr_bytes sr_s3_response_body(const struct sr_s3_request *request)
 {
     return (struct sr_bytes){request->exchange.response.body.data,
@@ -125,7 +125,7 @@ static inline struct sr_bytes sr_s3_response_body(const struct sr_s3_request *re
 /* ---- The parts of the target ---- */
 
 int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-              sr_target_take_cb take, void *arg, struct sr_err *err);
+              sr_target_data_cb on_data, void *arg, struct sr_err *err);
 int sr_s3_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
                struct sr_err *err);
 int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err);

@@ -79,7 +79,7 @@ static void on_field(struct entry *entry, const char *name, const char *text)
     }
 }
 
-static int keep_entry(struct page *page, struct sr_err *err)
+static int add_entry(struct page *page, struct sr_err *err)
 {
     if (page->count == PAGE_ENTRIES_MAX) {
         return sr_err_set(err, SR_FORMAT, "a list with more than %d entries in a page",
@@ -103,7 +103,7 @@ static int on_element(void *arg, const char *parent, const char *name, const cha
     if (is_container(page, parent)) {
         on_field(&page->current, name, text);
     } else if (is_container(page, name)) {
-        return keep_entry(page, err);
+        return add_entry(page, err);
     } else if (strcmp(name, "ListBucketResult") == 0) {
         page->lists_objects = true;
     } else if (strcmp(name, "IsTruncated") == 0) {
@@ -162,7 +162,7 @@ static const char *name_of(const struct sr_s3 *s3, const char *key)
 }
 
 /* A server that ignores prefixes lists more than we asked for. */
-static int give(const struct sr_s3 *s3, const struct page *page, const char *prefix,
+static int emit_entries(const struct sr_s3 *s3, const struct page *page, const char *prefix,
                 sr_target_each_cb each, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
@@ -192,7 +192,7 @@ int sr_s3_list(struct sr_target *target, const char *prefix, sr_target_each_cb e
     static const char *const containers[] = {"Contents", NULL};
     struct sr_s3 *s3 = sr_s3_of(target);
     struct page *page = sr_zalloc(sizeof(*page));
-    char *whole = full_prefix(s3, prefix);
+    char *key_prefix = full_prefix(s3, prefix);
     page->containers = containers;
     int status = SR_OK;
     unsigned pages = 0;
@@ -202,15 +202,15 @@ int sr_s3_list(struct sr_target *target, const char *prefix, sr_target_each_cb e
             add_parameter(&query, "continuation-token", page->next_key);
         }
         add_parameter(&query, "list-type", "2");
-        add_parameter(&query, "prefix", whole);
+        add_parameter(&query, "prefix", key_prefix);
         status = read_page(s3, &query, page, err);
         if (status == SR_OK) {
-            status = give(s3, page, prefix, each, arg, err);
+            status = emit_entries(s3, page, prefix, each, arg, err);
         }
     } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
     page_clear(page);
     sr_free(page);
-    sr_free(whole);
+    sr_free(key_prefix);
     return status;
 }
 
@@ -233,14 +233,14 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
     return status;
 }
 
-/* Read the page of versions that follows @page. @whole: the prefix within the bucket. */
-static int read_versions(struct sr_s3 *s3, const char *whole, struct page *page, struct sr_err *err)
+/* Read the page of versions that follows @page. @key_prefix: the prefix within the bucket. */
+static int read_versions(struct sr_s3 *s3, const char *key_prefix, struct page *page, struct sr_err *err)
 {
     struct sr_buf query = {0};
     if (page->truncated) {
         add_parameter(&query, "key-marker", page->next_key);
     }
-    add_parameter(&query, "prefix", whole);
+    add_parameter(&query, "prefix", key_prefix);
     if (page->truncated) {
         add_parameter(&query, "version-id-marker", page->next_id);
     }
@@ -260,18 +260,18 @@ int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_
         return sr_s3_list(target, prefix, each, arg, err);
     }
     struct page *page = sr_zalloc(sizeof(*page));
-    char *whole = full_prefix(s3, prefix);
+    char *key_prefix = full_prefix(s3, prefix);
     page->containers = containers;
     int status = SR_OK;
     unsigned pages = 0;
     do {
-        status = ++pages < PAGES_MAX ? read_versions(s3, whole, page, err)
+        status = ++pages < PAGES_MAX ? read_versions(s3, key_prefix, page, err)
                                      : sr_err_set(err, SR_FORMAT, "the list does not end");
-        status = status == SR_OK ? give(s3, page, prefix, each, arg, err) : status;
+        status = status == SR_OK ? emit_entries(s3, page, prefix, each, arg, err) : status;
     } while (status == SR_OK && page->truncated);
     page_clear(page);
     sr_free(page);
-    sr_free(whole);
+    sr_free(key_prefix);
     return status;
 }
 
@@ -279,14 +279,14 @@ int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count,
 {
     static const char *const containers[] = {"Version", "DeleteMarker", NULL};
     struct page *page = sr_zalloc(sizeof(*page));
-    char *whole = full_prefix(s3, name);
+    char *key_prefix = full_prefix(s3, name);
     page->containers = containers;
     int status = SR_OK;
     unsigned pages = 0;
     do {
-        status = read_versions(s3, whole, page, err);
+        status = read_versions(s3, key_prefix, page, err);
         for (size_t i = 0; i < page->count && status == SR_OK; i++) {
-            if (strcmp(page->entries[i].key, whole) == 0) {
+            if (strcmp(page->entries[i].key, key_prefix) == 0) {
                 status = remove_version(s3, name, page->entries[i].id, err);
                 *ret_count += status == SR_OK;
             }
@@ -294,13 +294,13 @@ int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count,
     } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
     page_clear(page);
     sr_free(page);
-    sr_free(whole);
+    sr_free(key_prefix);
     return status;
 }
 
 /* ---- Unfinished uploads ---- */
 
-static int end_upload(struct sr_s3 *s3, const char *name, const char *upload, struct sr_err *err)
+static int abort_upload(struct sr_s3 *s3, const char *name, const char *upload, struct sr_err *err)
 {
     struct sr_buf query = {0};
     add_parameter(&query, "uploadId", upload);
@@ -322,7 +322,7 @@ static int clean_page(struct sr_s3 *s3, const struct page *page, uint64_t before
         const char *name = name_of(s3, entry->key);
         if (name != NULL &&
             (before_ms == UINT64_MAX || (entry->when_ms != 0 && entry->when_ms < before_ms))) {
-            status = end_upload(s3, name, entry->id, err);
+            status = abort_upload(s3, name, entry->id, err);
             *count += status == SR_OK;
         }
     }
@@ -335,7 +335,7 @@ int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms
     static const char *const containers[] = {"Upload", NULL};
     struct sr_s3 *s3 = sr_s3_of(target);
     struct page *page = sr_zalloc(sizeof(*page));
-    char *whole = full_prefix(s3, prefix);
+    char *key_prefix = full_prefix(s3, prefix);
     page->containers = containers;
     int status = SR_OK;
     unsigned pages = 0;
@@ -344,7 +344,7 @@ int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms
         if (page->truncated) {
             add_parameter(&query, "key-marker", page->next_key);
         }
-        add_parameter(&query, "prefix", whole);
+        add_parameter(&query, "prefix", key_prefix);
         if (page->truncated) {
             add_parameter(&query, "upload-id-marker", page->next_id);
         }
@@ -358,6 +358,6 @@ int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms
     } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
     page_clear(page);
     sr_free(page);
-    sr_free(whole);
+    sr_free(key_prefix);
     return status;
 }

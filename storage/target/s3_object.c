@@ -23,8 +23,8 @@ struct download {
     uint64_t end;                 /* 0: the end of the object, which is not known yet */
     bool to_end;                  /* no size was asked for */
     char etag[SR_HTTP_VALUE_MAX]; /* "": no answer yet */
-    sr_target_take_cb take;
-    void *take_arg;
+    sr_target_data_cb on_data;
+    void *data_arg;
 };
 
 static void prepare_download(struct sr_s3_request *request)
@@ -85,26 +85,26 @@ static int on_download(void *arg, const struct sr_http_response *response, const
         if (download->request.exchange.received_bytes >= PROGRESS_BYTES) {
             download->request.attempt = 0; /* it makes progress: count the attempts anew */
         }
-        status = download->take(download->take_arg, data, size, &download->request.err);
+        status = download->on_data(download->data_arg, data, size, &download->request.err);
     }
     return status;
 }
 
 int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-              sr_target_take_cb take, void *arg, struct sr_err *err)
+              sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     struct sr_s3 *s3 = sr_s3_of(target);
     struct download *download = sr_zalloc(sizeof(*download));
     download->next = offset;
     download->end = size == 0 ? 0 : offset + size;
     download->to_end = size == 0;
-    download->take = take;
-    download->take_arg = arg;
+    download->on_data = on_data;
+    download->data_arg = arg;
     download->request.method = SR_HTTP_GET;
     download->request.address = sr_s3_address(s3, name, "");
     download->request.bytes_per_second = s3->bytes_per_second;
     download->request.prepare = prepare_download;
-    download->request.take = on_download;
+    download->request.on_data = on_download;
     download->request.arg = download;
     int status = sr_s3_request_run(s3, &download->request, err);
     if (status == SR_EXISTS) {
@@ -157,7 +157,7 @@ int sr_s3_head(struct sr_target *target, const char *name, struct sr_target_obje
 
 /* If versioning was enabled after the object was written, or is suspended, this request only adds a
  * delete marker. The response then names a version, and all versions are removed. */
-static int remove_plainly(struct sr_s3 *s3, const char *name, struct sr_err *err)
+static int remove_unversioned(struct sr_s3 *s3, const char *name, struct sr_err *err)
 {
     struct sr_s3_request request = {.method = SR_HTTP_DELETE,
                                     .address = sr_s3_address(s3, name, "")};
@@ -171,13 +171,13 @@ static int remove_plainly(struct sr_s3 *s3, const char *name, struct sr_err *err
 /* HEAD has not found @name. Unless a version is found, @err keeps that error. */
 static int remove_hidden(struct sr_s3 *s3, const char *name, struct sr_err *err)
 {
-    struct sr_err why = {0};
+    struct sr_err cause = {0};
     size_t count = 0;
-    int status = sr_s3_remove_versions(s3, name, &count, &why);
+    int status = sr_s3_remove_versions(s3, name, &count, &cause);
     if (count == 0) {
         return SR_NOT_FOUND;
     }
-    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", why.text);
+    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", cause.text);
 }
 
 int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
@@ -191,11 +191,11 @@ int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
         return status == SR_NOT_FOUND ? remove_hidden(s3, name, err) : status;
     }
     if (version[0] == 0) {
-        return remove_plainly(s3, name, err);
+        return remove_unversioned(s3, name, err);
     }
     status = sr_s3_remove_versions(s3, name, &count, err);
     if (status == SR_OK && count == 0) { /* it has a version id, but lists no versions */
-        return remove_plainly(s3, name, err);
+        return remove_unversioned(s3, name, err);
     }
     if (status == SR_REJECTED && object.retain_until_ms != 0) {
         sr_err_prefix(err, "a lock holds it");

@@ -24,7 +24,7 @@ static bool is_etag(const char *etag)
 }
 
 /* Remember the etag of @part, which has arrived. */
-static int keep(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *err)
+static int record_etag(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *err)
 {
     struct sr_s3_sent *sent = &put->sent[part->number - 1];
     const char *etag = part->request.exchange.response.etag;
@@ -38,11 +38,11 @@ static int keep(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *e
 
 /* Continue all parts that are being sent. @ret_wait_ms: how long the caller may wait before the
  * next step. */
-static int step(struct sr_s3_put *put, unsigned *ret_wait_ms, unsigned *ret_under_way,
+static int step(struct sr_s3_put *put, unsigned *ret_wait_ms, unsigned *ret_in_flight,
                 struct sr_err *err)
 {
     *ret_wait_ms = 1000;
-    *ret_under_way = 0;
+    *ret_in_flight = 0;
     for (unsigned i = 0; i < put->part_count; i++) {
         struct sr_s3_part *part = &put->parts[i];
         if (!part->used || part == put->filling) {
@@ -50,7 +50,7 @@ static int step(struct sr_s3_put *put, unsigned *ret_wait_ms, unsigned *ret_unde
         }
         unsigned wait_ms = sr_s3_request_step(&part->request);
         if (part->request.state != SR_S3_ENDED) {
-            (*ret_under_way)++;
+            (*ret_in_flight)++;
             *ret_wait_ms = wait_ms < *ret_wait_ms ? wait_ms : *ret_wait_ms;
             continue;
         }
@@ -58,7 +58,7 @@ static int step(struct sr_s3_put *put, unsigned *ret_wait_ms, unsigned *ret_unde
         if (status != SR_OK) {
             sr_err_set(err, status, "part %u: %.400s", part->number, part->request.err.text);
         } else {
-            status = keep(put, part, err);
+            status = record_etag(put, part, err);
         }
         sr_s3_request_close(&part->request);
         part->used = false;
@@ -79,14 +79,14 @@ static struct sr_s3_part *find_free(struct sr_s3_put *put)
     return NULL;
 }
 
-int sr_s3_parts_take(struct sr_s3_put *put, struct sr_s3_part **ret, struct sr_err *err)
+int sr_s3_parts_acquire(struct sr_s3_put *put, struct sr_s3_part **ret, struct sr_err *err)
 {
     struct sr_s3_part *part = NULL;
-    unsigned wait_ms = 0, under_way = 0;
-    int status = step(put, &wait_ms, &under_way, err);
+    unsigned wait_ms = 0, in_flight = 0;
+    int status = step(put, &wait_ms, &in_flight, err);
     while (status == SR_OK && (part = find_free(put)) == NULL) {
         sr_http_step(put->s3->http, wait_ms);
-        status = step(put, &wait_ms, &under_way, err);
+        status = step(put, &wait_ms, &in_flight, err);
     }
     if (status != SR_OK) {
         return status;
@@ -150,18 +150,18 @@ int sr_s3_parts_send(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_e
 
 int sr_s3_parts_pump(struct sr_s3_put *put, struct sr_err *err)
 {
-    unsigned wait_ms = 0, under_way = 0;
+    unsigned wait_ms = 0, in_flight = 0;
     sr_http_step(put->s3->http, 0);
-    return step(put, &wait_ms, &under_way, err);
+    return step(put, &wait_ms, &in_flight, err);
 }
 
 int sr_s3_parts_wait(struct sr_s3_put *put, struct sr_err *err)
 {
-    unsigned wait_ms = 0, under_way = 0;
-    int status = step(put, &wait_ms, &under_way, err);
-    while (status == SR_OK && under_way > 0) {
+    unsigned wait_ms = 0, in_flight = 0;
+    int status = step(put, &wait_ms, &in_flight, err);
+    while (status == SR_OK && in_flight > 0) {
         sr_http_step(put->s3->http, wait_ms);
-        status = step(put, &wait_ms, &under_way, err);
+        status = step(put, &wait_ms, &in_flight, err);
     }
     return status;
 }

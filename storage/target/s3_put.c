@@ -77,14 +77,14 @@ static void add_attributes(struct sr_s3_request *request)
 
 /* Send the request that creates the object. Some servers do not support ACLs, and some credentials
  * may not set them. If the default ACL may be the problem, try again without it. */
-static int run_making(struct sr_s3_put *put, struct sr_s3_request *request, struct sr_err *err)
+static int run_create_request(struct sr_s3_put *put, struct sr_s3_request *request, struct sr_err *err)
 {
     struct sr_s3 *s3 = put->s3;
-    struct sr_err why = {0};
-    int status = sr_s3_request_run(s3, request, &why);
+    struct sr_err cause = {0};
+    int status = sr_s3_request_run(s3, request, &cause);
     long http_status = request->exchange.response.status;
     bool may_be_acl = (http_status == 400 || http_status == 403 || http_status == 501) &&
-                      request->verdict.advice == NULL && s3->acl == NULL && !s3->acl_rejected;
+                      request->decision.hint == NULL && s3->acl == NULL && !s3->acl_rejected;
     if (status != SR_OK && may_be_acl) {
         s3->acl_rejected = true;
         s3->acl_rejected = sr_s3_request_run(s3, request, NULL) == SR_OK;
@@ -93,9 +93,9 @@ static int run_making(struct sr_s3_put *put, struct sr_s3_request *request, stru
     if (status == SR_OK && may_be_acl) {
         sr_log(SR_LOG_WARN, "offsite",
                "shipped without the right for the bucket's owner to read it",
-               "target=%s reason=\"%s\"", s3->base.title, why.text);
+               "target=%s reason=\"%s\"", s3->base.title, cause.text);
     } else if (status != SR_OK && err != NULL) {
-        *err = why;
+        *err = cause;
     }
     return status;
 }
@@ -133,7 +133,7 @@ static int begin_upload(struct sr_s3_put *put, struct sr_err *err)
                                     .body = "",
                                     .prepare = add_attributes,
                                     .arg = put};
-    int status = run_making(put, &request, err);
+    int status = run_create_request(put, &request, err);
     if (status == SR_OK) {
         status = sr_s3_xml_read(sr_s3_response_body(&request), on_initiated, put, err);
     }
@@ -203,7 +203,7 @@ static int complete_upload(struct sr_s3_put *put, struct sr_err *err)
     return status;
 }
 
-static void end_upload(struct sr_s3_put *put, bool best_effort)
+static void abort_upload(struct sr_s3_put *put, bool best_effort)
 {
     struct sr_s3_request request = {
         .method = SR_HTTP_DELETE, .address = upload_address(put), .best_effort = best_effort};
@@ -218,7 +218,7 @@ static void discard(struct sr_s3_put *put, int status)
                    status == SR_TIMEOUT || status == SR_CLOSED;
     sr_s3_parts_close(put);
     if (put->upload[0] != 0) {
-        end_upload(put, best_effort);
+        abort_upload(put, best_effort);
     }
     sr_free(put);
 }
@@ -255,23 +255,23 @@ static int send_filled(struct sr_s3_put *put, struct sr_err *err)
 int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, struct sr_err *err)
 {
     struct sr_s3_put *put = (struct sr_s3_put *)base;
-    size_t whole = put->part_bytes;
+    size_t part_bytes = put->part_bytes;
     const uint8_t *at = data;
     int status = SR_OK;
     while (size > 0 && status == SR_OK) {
-        if (put->filling != NULL && put->filling->size == whole) {
+        if (put->filling != NULL && put->filling->size == part_bytes) {
             status = send_filled(put, err);
         }
         if (status == SR_OK && put->filling == NULL) {
-            status = sr_s3_parts_take(put, &put->filling, err);
+            status = sr_s3_parts_acquire(put, &put->filling, err);
         }
         if (status == SR_OK) {
             struct sr_s3_part *part = put->filling;
-            size_t piece = size < whole - part->size ? size : whole - part->size;
-            memcpy(part->data + part->size, at, piece);
-            part->size += piece;
-            at += piece;
-            size -= piece;
+            size_t chunk = size < part_bytes - part->size ? size : part_bytes - part->size;
+            memcpy(part->data + part->size, at, chunk);
+            part->size += chunk;
+            at += chunk;
+            size -= chunk;
         }
     }
     if (status == SR_OK && atomic_load(&put->s3->base.cancelled)) {
@@ -282,7 +282,7 @@ int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, s
 
 /* ---- Finish ---- */
 
-static int put_whole(struct sr_s3_put *put, struct sr_err *err)
+static int put_single_request(struct sr_s3_put *put, struct sr_err *err)
 {
     const struct sr_s3_part *part = put->filling;
     struct sr_s3_request request = {.method = SR_HTTP_PUT,
@@ -292,7 +292,7 @@ static int put_whole(struct sr_s3_put *put, struct sr_err *err)
                                     .bytes_per_second = put->s3->bytes_per_second,
                                     .prepare = add_attributes,
                                     .arg = put};
-    int status = run_making(put, &request, err);
+    int status = run_create_request(put, &request, err);
     sr_s3_request_close(&request);
     return status;
 }
@@ -321,7 +321,7 @@ static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
 
 /* A server that does not support locks may take the lock request for a new object, and replace
  * ours. So check the object again. */
-static int look_again(struct sr_s3_put *put, uint64_t until_ms, struct sr_target_object *ret,
+static int verify_lock(struct sr_s3_put *put, uint64_t until_ms, struct sr_target_object *ret,
                       struct sr_err *err)
 {
     int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
@@ -333,7 +333,7 @@ static int look_again(struct sr_s3_put *put, uint64_t until_ms, struct sr_target
 }
 
 /* Check what has arrived, and its lock. */
-static int look_at_object(struct sr_s3_put *put, struct sr_target_object *ret, struct sr_err *err)
+static int verify_object(struct sr_s3_put *put, struct sr_target_object *ret, struct sr_err *err)
 {
     uint64_t until_ms = put->base.options.retain_until_ms / 1000 * 1000;
     int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
@@ -345,14 +345,14 @@ static int look_at_object(struct sr_s3_put *put, struct sr_target_object *ret, s
         sr_err_prefix(err, "look at what arrived");
     } else if (ret->retain_until_ms < until_ms) {
         status = lock_afterwards(put, err);
-        status = status == SR_OK ? look_again(put, until_ms, ret, err) : status;
+        status = status == SR_OK ? verify_lock(put, until_ms, ret, err) : status;
     }
     return status;
 }
 
 /* The object has arrived, but not as it should have, so remove it. Keep it after a network error,
  * because it may be fine, and with replace, because it may be the old object. */
-static void take_back(struct sr_s3_put *put, int status)
+static void remove_bad_object(struct sr_s3_put *put, int status)
 {
     bool is_known =
         status != SR_NETWORK && status != SR_TIMEOUT && status != SR_AGAIN && status != SR_CLOSED;
@@ -365,7 +365,7 @@ static int finish_put(struct sr_s3_put *put, struct sr_target_object *ret, struc
 {
     int status = SR_OK;
     if (put->upload[0] == 0) {
-        status = put_whole(put, err);
+        status = put_single_request(put, err);
     } else {
         status = send_filled(put, err);
         if (status == SR_OK) {
@@ -376,9 +376,9 @@ static int finish_put(struct sr_s3_put *put, struct sr_target_object *ret, struc
         }
     }
     if (status == SR_OK) {
-        status = look_at_object(put, ret, err);
+        status = verify_object(put, ret, err);
         if (status != SR_OK) {
-            take_back(put, status);
+            remove_bad_object(put, status);
         }
     }
     return status;

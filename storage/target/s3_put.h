@@ -37,7 +37,7 @@ struct sr_s3_put {
 };
 
 /* Wait for a free part to fill. Fails if any part that was being sent has failed. */
-int sr_s3_parts_take(struct sr_s3_put *put, struct sr_s3_part **ret, struct sr_err *err);
+int sr_s3_parts_acquire(struct sr_s3_put *put, struct sr_s3_part **ret, struct sr_err *err);
 /* Start to send @part, with the next number. */
 int sr_s3_parts_send(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *err);
 /* Continue sending, without waiting. */

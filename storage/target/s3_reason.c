@@ -18,17 +18,17 @@
 static void compare_clocks(uint64_t date_ms, char out[CLOCK_TEXT_MAX])
 {
     uint64_t now_ms = sr_clock_wall_ms();
-    uint64_t apart_ms = now_ms > date_ms ? now_ms - date_ms : date_ms - now_ms;
-    if (date_ms != 0 && apart_ms >= SKEW_MS_MIN) {
+    uint64_t skew_ms = now_ms > date_ms ? now_ms - date_ms : date_ms - now_ms;
+    if (date_ms != 0 && skew_ms >= SKEW_MS_MIN) {
         snprintf(out, CLOCK_TEXT_MAX, "; this machine's clock is %" PRIu64 " min %s the server's",
-                 apart_ms / 60000, now_ms > date_ms ? "ahead of" : "behind");
+                 skew_ms / 60000, now_ms > date_ms ? "ahead of" : "behind");
     }
 }
 
 void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *error)
 {
     const struct sr_http_exchange *exchange = &request->exchange;
-    const struct sr_verdict *verdict = &request->verdict;
+    const struct sr_retry_decision *decision = &request->decision;
     const char *region = error->region[0] != 0 ? error->region : exchange->response.region;
     char tries[32] = "";
     char clock[CLOCK_TEXT_MAX] = "";
@@ -36,21 +36,21 @@ void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *erro
         snprintf(tries, sizeof(tries), ", %u attempts", request->attempt);
     }
     if (exchange->result != CURLE_OK) {
-        sr_err_set(&request->err, verdict->status, "%s%s%s%s",
+        sr_err_set(&request->err, decision->status, "%s%s%s%s",
                    exchange->reason[0] != 0 ? exchange->reason
                                             : curl_easy_strerror(exchange->result),
-                   tries, verdict->advice != NULL ? "; " : "",
-                   verdict->advice != NULL ? verdict->advice : "");
+                   tries, decision->hint != NULL ? "; " : "",
+                   decision->hint != NULL ? decision->hint : "");
         return;
     }
-    if (verdict->status == SR_REJECTED) {
+    if (decision->status == SR_REJECTED) {
         compare_clocks(exchange->response.date_ms, clock);
     }
-    sr_err_set(&request->err, verdict->status, "the server answers %ld%s%s%s%s%s%s%s%s",
+    sr_err_set(&request->err, decision->status, "the server answers %ld%s%s%s%s%s%s%s%s",
                exchange->response.status, error->code[0] != 0 ? " " : "", error->code, tries,
-               verdict->advice != NULL ? "; " : "", verdict->advice != NULL ? verdict->advice : "",
-               region[0] != 0 && verdict->status == SR_REJECTED ? "; its region is " : "",
-               verdict->status == SR_REJECTED ? region : "", clock);
+               decision->hint != NULL ? "; " : "", decision->hint != NULL ? decision->hint : "",
+               region[0] != 0 && decision->status == SR_REJECTED ? "; its region is " : "",
+               decision->status == SR_REJECTED ? region : "", clock);
 }
 
 /* ---- A refusal without a word ---- */
@@ -60,7 +60,7 @@ static void add_range(struct sr_s3_request *request)
     sr_s3_header(request, "range", "bytes=0-0");
 }
 
-static int want_nothing(void *arg, const struct sr_http_response *response, const void *data,
+static int discard_body(void *arg, const struct sr_http_response *response, const void *data,
                         size_t size)
 {
     (void)arg;
@@ -70,13 +70,13 @@ static int want_nothing(void *arg, const struct sr_http_response *response, cons
     return SR_CLOSED;
 }
 
-void sr_s3_ask_why(struct sr_s3_request *head)
+void sr_s3_fetch_error_details(struct sr_s3_request *head)
 {
     struct sr_s3_request get = {.method = SR_HTTP_GET,
                                 .address = sr_strdup(head->address),
                                 .best_effort = true,
                                 .prepare = add_range,
-                                .take = want_nothing};
+                                .on_data = discard_body};
     if (sr_s3_request_run(head->s3, &get, NULL) == SR_REJECTED) {
         head->err = get.err;
     }

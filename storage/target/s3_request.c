@@ -27,7 +27,7 @@
 #define EXPIRY_MARGIN_MS ((uint64_t)5 * 60 * 1000)
 /* But wait at least this long between two reads: some sources only give credentials that expire
  * soon. */
-#define ASK_AGAIN_NS ((uint64_t)10 * 1000 * 1000 * 1000)
+#define RELOAD_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 #define STEP_MS      1000 /* check for cancellation at least this often */
 
 /* ---- Headers ---- */
@@ -85,7 +85,7 @@ static bool digest_body(struct sr_s3_request *request)
     request->body_hash[2 * sha256_size] = 0;
     EVP_EncodeBlock((unsigned char *)request->body_md5, md5, (int)md5_size);
     EVP_EncodeBlock((unsigned char *)request->body_sha256, sha256, (int)sha256_size);
-    request->settled = true;
+    request->has_digest = true;
     return true;
 }
 
@@ -141,14 +141,14 @@ static int load_credentials(struct sr_s3 *s3, struct sr_err *err)
 }
 
 /* If there are no new credentials, keep the old ones for as long as the server accepts them. */
-static int need_credentials(struct sr_s3 *s3, struct sr_err *err)
+static int ensure_credentials(struct sr_s3 *s3, struct sr_err *err)
 {
     const struct sr_credentials *now = s3->credentials;
     if (now->access_key[0] == 0) {
         return load_credentials(s3, err);
     }
     if (now->expires_ms != 0 && now->expires_ms < sr_clock_wall_ms() + EXPIRY_MARGIN_MS &&
-        sr_clock_monotonic_ns() - s3->credentials_ns >= ASK_AGAIN_NS) {
+        sr_clock_monotonic_ns() - s3->credentials_ns >= RELOAD_INTERVAL_NS) {
         (void)load_credentials(s3, NULL);
     }
     return SR_OK;
@@ -173,8 +173,8 @@ static void attempt(struct sr_s3_request *request)
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node stops"));
         return;
     }
-    int status = need_credentials(s3, &request->err);
-    if (status == SR_OK && !request->settled && !digest_body(request)) {
+    int status = ensure_credentials(s3, &request->err);
+    if (status == SR_OK && !request->has_digest && !digest_body(request)) {
         status = sr_err_set(&request->err, SR_CRYPTO, "no digest");
     }
     if (status != SR_OK) {
@@ -192,8 +192,8 @@ static void attempt(struct sr_s3_request *request)
     exchange->timeout_ms = request->best_effort ? BEST_EFFORT_TIMEOUT_MS : 0;
     exchange->ignore_cancel = request->best_effort;
     exchange->is_long_running = request->is_long_running;
-    exchange->take = request->take;
-    exchange->take_arg = request->arg;
+    exchange->on_data = request->on_data;
+    exchange->data_arg = request->arg;
     exchange->moved_bytes = &s3->base.moved_bytes;
     request->attempt++;
     request->credentials_count = s3->credentials_count;
@@ -211,41 +211,41 @@ void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request)
     sr_check(request->state == SR_S3_IDLE || request->state == SR_S3_ENDED);
     request->s3 = s3;
     request->attempt = 0;
-    request->verdict = (struct sr_verdict){0};
+    request->decision = (struct sr_retry_decision){0};
     attempt(request);
 }
 
 /* ---- What came of it ---- */
 
-static struct sr_verdict judge_response(struct sr_s3_request *request, struct sr_s3_error *error)
+static struct sr_retry_decision classify_response(struct sr_s3_request *request, struct sr_s3_error *error)
 {
     const struct sr_http_exchange *exchange = &request->exchange;
     memset(error, 0, sizeof(*error));
     if (exchange->response_too_large) {
-        return (struct sr_verdict){.status = SR_FORMAT, .advice = "the answer is too large"};
+        return (struct sr_retry_decision){.status = SR_FORMAT, .hint = "the answer is too large"};
     }
     if (exchange->result != CURLE_OK) {
         return sr_retry_transport(exchange->result);
     }
     sr_s3_xml_error(sr_s3_response_body(request), error);
-    struct sr_verdict verdict = sr_retry_response(exchange->response.status, error->code);
+    struct sr_retry_decision decision = sr_retry_response(exchange->response.status, error->code);
     /* An answer to HEAD has no body that could say what is wrong with the credentials. */
     if (request->method == SR_HTTP_HEAD &&
         (exchange->response.status == 400 || exchange->response.status == 403)) {
-        verdict = (struct sr_verdict){.status = SR_REJECTED, .retry = true, .credentials = true};
+        decision = (struct sr_retry_decision){.status = SR_REJECTED, .retry = true, .credentials = true};
     }
-    return verdict;
+    return decision;
 }
 
 /* Decide whether to try again, and when. */
-static bool put_off(struct sr_s3_request *request)
+static bool schedule_retry(struct sr_s3_request *request)
 {
     uint64_t random = 0;
-    if (!request->verdict.retry || request->best_effort) {
+    if (!request->decision.retry || request->best_effort) {
         return false;
     }
     /* With new credentials it is a new request, so it is tried even after the last attempt. */
-    if (request->verdict.credentials ? !has_other_credentials(request)
+    if (request->decision.credentials ? !has_other_credentials(request)
                                      : request->attempt >= request->s3->max_attempts) {
         return false;
     }
@@ -254,45 +254,45 @@ static bool put_off(struct sr_s3_request *request)
     }
     uint64_t wait_ms =
         sr_retry_wait_ms(request->attempt + 1, request->exchange.response.retry_after_s, random);
-    request->again_ns =
-        sr_clock_monotonic_ns() + (request->verdict.credentials ? 0 : wait_ms * MS_NS);
+    request->retry_at_ns =
+        sr_clock_monotonic_ns() + (request->decision.credentials ? 0 : wait_ms * MS_NS);
     request->state = SR_S3_WAITING;
     request->s3->base.stats.retries++;
     return true;
 }
 
-static void settle(struct sr_s3_request *request)
+static void finish_attempt(struct sr_s3_request *request)
 {
     struct sr_http_exchange *exchange = &request->exchange;
     struct sr_s3_error error;
     request->s3->base.stats.sent_bytes += exchange->sent_bytes;
     request->s3->base.stats.received_bytes += exchange->received_bytes;
-    if (exchange->take_status != SR_OK) { /* the take function has set the error */
-        end_request(request, exchange->take_status);
+    if (exchange->data_status != SR_OK) { /* the take function has set the error */
+        end_request(request, exchange->data_status);
         return;
     }
     if (exchange->result == CURLE_ABORTED_BY_CALLBACK) {
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node stops"));
         return;
     }
-    request->verdict = judge_response(request, &error);
-    if (request->verdict.status == SR_OK) {
+    request->decision = classify_response(request, &error);
+    if (request->decision.status == SR_OK) {
         end_request(request, SR_OK);
-    } else if (!put_off(request)) {
+    } else if (!schedule_retry(request)) {
         sr_s3_explain(request, &error);
-        end_request(request, request->verdict.status);
+        end_request(request, request->decision.status);
     }
 }
 
 unsigned sr_s3_request_step(struct sr_s3_request *request)
 {
     if (request->state == SR_S3_RUNNING && request->exchange.done) {
-        settle(request);
+        finish_attempt(request);
     }
     if (request->state == SR_S3_WAITING) {
         uint64_t now_ns = sr_clock_monotonic_ns();
-        if (now_ns < request->again_ns && !atomic_load(&request->s3->base.cancelled)) {
-            uint64_t left_ms = (request->again_ns - now_ns) / MS_NS + 1;
+        if (now_ns < request->retry_at_ns && !atomic_load(&request->s3->base.cancelled)) {
+            uint64_t left_ms = (request->retry_at_ns - now_ns) / MS_NS + 1;
             return left_ms < STEP_MS ? (unsigned)left_ms : STEP_MS;
         }
         attempt(request);
@@ -309,7 +309,7 @@ int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr
     }
     if (request->method == SR_HTTP_HEAD && request->status == SR_REJECTED &&
         request->exchange.response.status >= 400) {
-        sr_s3_ask_why(request);
+        sr_s3_fetch_error_details(request);
     }
     if (request->status != SR_OK && err != NULL) {
         *err = request->err;

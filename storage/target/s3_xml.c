@@ -120,7 +120,7 @@ int sr_s3_xml_read(struct sr_bytes document, sr_s3_element_cb call, void *arg, s
     return status;
 }
 
-static void keep_word(char *out, size_t size, const char *text)
+static void copy_word(char *out, size_t size, const char *text)
 {
     size_t used = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-");
     if (text[used] == 0 && used < size) {
@@ -137,9 +137,9 @@ static int on_error_element(void *arg, const char *parent, const char *name, con
         return SR_OK;
     }
     if (strcmp(name, "Code") == 0) {
-        keep_word(error->code, sizeof(error->code), text);
+        copy_word(error->code, sizeof(error->code), text);
     } else if (strcmp(name, "Region") == 0) {
-        keep_word(error->region, sizeof(error->region), text);
+        copy_word(error->region, sizeof(error->region), text);
     }
     return SR_OK;
 }

@@ -161,8 +161,8 @@ int sr_target_put_begin(struct sr_target *target, const char *name,
         status = sr_err_set(err, SR_INVALID, "a lock is asked for, but no mode is configured");
     }
     if (status == SR_OK && !options->replace) {
-        struct sr_target_object there;
-        status = target->kind->head(target, name, &there, err);
+        struct sr_target_object existing;
+        status = target->kind->head(target, name, &existing, err);
         status = status == SR_NOT_FOUND ? SR_OK
                  : status == SR_OK ? sr_err_set(err, SR_EXISTS, "there is an object of that name")
                                    : status;
@@ -244,11 +244,11 @@ int sr_target_put_bytes(struct sr_target *target, const char *name, const void *
 /* ---- Get, head, list, remove ---- */
 
 int sr_target_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-                  sr_target_take_cb take, void *arg, struct sr_err *err)
+                  sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     int status = check_name(name, err);
     if (status == SR_OK) {
-        status = target->kind->get(target, name, offset, size, take, arg, err);
+        status = target->kind->get(target, name, offset, size, on_data, arg, err);
     }
     if (status != SR_OK) {
         sr_err_prefix(err, "%s: get %s", target->title, name);
@@ -256,33 +256,33 @@ int sr_target_get(struct sr_target *target, const char *name, uint64_t offset, u
     return status;
 }
 
-struct whole {
+struct download {
     struct sr_buf bytes;
     size_t size_max;
 };
 
-static int take_whole(void *arg, const void *data, size_t size, struct sr_err *err)
+static int append_data(void *arg, const void *data, size_t size, struct sr_err *err)
 {
-    struct whole *whole = arg;
-    if (size > whole->size_max - whole->bytes.size) {
-        return sr_err_set(err, SR_LIMIT, "larger than %zu bytes", whole->size_max);
+    struct download *download = arg;
+    if (size > download->size_max - download->bytes.size) {
+        return sr_err_set(err, SR_LIMIT, "larger than %zu bytes", download->size_max);
     }
-    sr_buf_append(&whole->bytes, data, size);
+    sr_buf_append(&download->bytes, data, size);
     return SR_OK;
 }
 
 int sr_target_get_bytes(struct sr_target *target, const char *name, size_t size_max,
                         uint8_t **ret_data, size_t *ret_size, struct sr_err *err)
 {
-    struct whole whole = {.size_max = size_max};
-    int status = sr_target_get(target, name, 0, 0, take_whole, &whole, err);
+    struct download download = {.size_max = size_max};
+    int status = sr_target_get(target, name, 0, 0, append_data, &download, err);
     if (status != SR_OK) {
-        sr_buf_close(&whole.bytes);
+        sr_buf_close(&download.bytes);
         return status;
     }
-    sr_buf_append_u8(&whole.bytes, 0);
-    *ret_data = whole.bytes.data;
-    *ret_size = whole.bytes.size - 1;
+    sr_buf_append_u8(&download.bytes, 0);
+    *ret_data = download.bytes.data;
+    *ret_size = download.bytes.size - 1;
     return SR_OK;
 }
 
@@ -378,10 +378,10 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
             sr_err_set(err, SR_CORRUPT, "%s: %s reads back as something else", target->title, name);
     }
     sr_free(data);
-    struct sr_err why = {0};
-    int removed = sr_target_remove(target, name, &why);
+    struct sr_err cause = {0};
+    int removed = sr_target_remove(target, name, &cause);
     if (status == SR_OK && removed != SR_OK && removed != SR_REJECTED) {
-        status = sr_err_set(err, removed, "%s", why.text);
+        status = sr_err_set(err, removed, "%s", cause.text);
     }
     return status;
 }

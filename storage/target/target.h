@@ -195,13 +195,13 @@ int sr_target_put_bytes(struct sr_target *target, const char *name, const void *
                         const struct sr_target_put_options *options, struct sr_err *err);
 
 /* Receives the next bytes of an object. Any result but SR_OK ends the call. */
-typedef int (*sr_target_take_cb)(void *arg, const void *data, size_t size, struct sr_err *err);
+typedef int (*sr_target_data_cb)(void *arg, const void *data, size_t size, struct sr_err *err);
 
-/* Read @size bytes of @name from @offset (0: up to the end). @take gets each byte once, in order,
+/* Read @size bytes of @name from @offset (0: up to the end). @on_data gets each byte once, in order,
  * even if the connection breaks and is opened again. SR_INVALID: the range goes beyond the end of
  * the object. SR_CORRUPT: the object was replaced meanwhile. */
 int sr_target_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-                  sr_target_take_cb take, void *arg, struct sr_err *err);
+                  sr_target_data_cb on_data, void *arg, struct sr_err *err);
 
 /* Read a small object into memory of sr_alloc, with a 0 behind it. SR_LIMIT: it is larger than
  * @size_max. */

@@ -32,7 +32,7 @@ struct sr_target_kind {
     int (*put_finish)(struct sr_target_put *put, struct sr_target_object *ret, struct sr_err *err);
     void (*put_abort)(struct sr_target_put *put);
     int (*get)(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-               sr_target_take_cb take, void *arg, struct sr_err *err);
+               sr_target_data_cb on_data, void *arg, struct sr_err *err);
     int (*head)(struct sr_target *target, const char *name, struct sr_target_object *ret,
                 struct sr_err *err);
     int (*list)(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,

@@ -33,11 +33,11 @@ static void print(struct sr_bytes bytes)
 int main(int argc, char **argv)
 {
     struct sr_config *config = NULL;
-    struct sr_survivor node;
+    struct sr_recovery_source node;
     struct sr_snapshot_reader *reader = NULL;
     struct sr_buf scratch = {0};
     must(sr_config_load(argv[argc - 1], &config, &err));
-    must(sr_survivor_open_in_place(config->data_dir, sr_config_master_key(config), &node, &err));
+    must(sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config), &node, &err));
     for (uint64_t i = node.log_state.first_index; i <= node.log_state.last_index; i++) {
         struct sr_raftlog_entry entry;
         must(sr_raftlog_read(node.log, i, &scratch, &entry, &err));
@@ -49,7 +49,7 @@ int main(int argc, char **argv)
         print(chunk.data);
     }
     sr_snapshot_reader_close(reader);
-    sr_survivor_close(&node);
+    sr_recovery_source_close(&node);
     sr_buf_close(&scratch);
     sr_config_free(config);
     return 0;

@@ -135,7 +135,7 @@ def test_strangers_take_no_slot_from_clients(node):
     token = login(client)
     context = node.cluster.tls_context(alpn=None, certificate=False)
     strangers = [http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=PATIENCE_S)
-                 for _ in range(300)]  # more than connections_max and SR_GUESTS_MAX
+                 for _ in range(300)]  # more than connections_max and SR_PENDING_HANDSHAKES_MAX
     assert not any(is_rejected(stranger) for stranger in strangers)
     assert is_rejected(strangers[0])
     assert put(client, token) == put(web(node), token) == put(web(node, client="root"), None) == 200

@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void search(void *arg, const struct sr_audit_entry *entry)
 {
     (void)arg;
-    (void)sr_audit_keys_touch(entry->fields[SR_AUDIT_KEYS], sr_bytes_of("person/"), true);
+    (void)sr_audit_keys_match(entry->fields[SR_AUDIT_KEYS], sr_bytes_of("person/"), true);
 }
 
 static void read_export(struct sr_bytes input)
@@ -33,14 +33,14 @@ static void read_proof(struct sr_bytes payload)
 {
     static const uint8_t seed[SR_SIGNING_BYTES] = {1};
     struct sr_buf document = {0};
-    struct sr_audit_proof proof;
+    struct sr_audit_checkpoint proof;
     struct sr_err err;
     sr_check(sr_signed_pack("strongroom audit proof", seed, payload, &document, &err) == SR_OK);
-    if (sr_audit_proof_open((struct sr_bytes){document.data, document.size}, &proof, &err) ==
+    if (sr_audit_checkpoint_open((struct sr_bytes){document.data, document.size}, &proof, &err) ==
         SR_OK) {
-        sr_check(!sr_audit_proof_is_by(&proof, "nobody"));
+        sr_check(!sr_audit_checkpoint_is_signed_by(&proof, "nobody"));
     }
-    sr_audit_proof_close(&proof);
+    sr_audit_checkpoint_close(&proof);
     sr_buf_close(&document);
 }
 

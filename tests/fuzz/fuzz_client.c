@@ -28,7 +28,7 @@ static void on_done(void *arg, const struct strongroom_result *result)
 {
     (void)arg;
     under_way--;
-    sink += strlen(result->message) + strlen(result->advice);
+    sink += strlen(result->message) + strlen(result->hint);
     read_records(result->records, result->record_count);
     for (size_t i = 0; i < result->response_count; i++) {
         read_records(result->responses[i].records, result->responses[i].record_count);

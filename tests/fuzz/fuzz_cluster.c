@@ -143,7 +143,7 @@ static enum sr_api_error apply_copy(const struct run *run, const Strongroom__Clu
     Strongroom__ClusterChange *told =
         strongroom__cluster_change__unpack(NULL, change_size, packed.data);
     sr_check(own != NULL && told != NULL);
-    enum sr_api_error error = sr_cluster_change(own, told, run->index, ret_packed);
+    enum sr_api_error error = sr_cluster_execute(own, told, run->index, ret_packed);
     strongroom__membership__free_unpacked(own, NULL);
     strongroom__cluster_change__free_unpacked(told, NULL);
     sr_buf_close(&record);
@@ -157,7 +157,7 @@ static void apply(struct run *run, const Strongroom__ClusterChange *change)
     struct sr_buf again = {0};
     struct sr_buf body = {0};
     run->index++;
-    enum sr_api_error error = sr_cluster_change(run->record, change, run->index, &packed);
+    enum sr_api_error error = sr_cluster_execute(run->record, change, run->index, &packed);
     sr_check(apply_copy(run, change, &again) == error);
     sr_check(sr_bytes_equal((struct sr_bytes){packed.data, packed.size},
                             (struct sr_bytes){again.data, again.size}));

@@ -175,7 +175,7 @@ static void load_joined(const uint8_t *data, size_t size)
         return;
     }
     struct sr_config *config = make_config();
-    if (sr_joined_take(config, joined, &err) == SR_OK) {
+    if (sr_joined_apply(config, joined, &err) == SR_OK) {
         sr_check(sr_config_self(config)->id == joined->member_id);
         sr_check(config->cluster.members_count <= SR_MEMBERS_MAX);
     }
@@ -188,7 +188,7 @@ static void load_peers(const uint8_t *data, size_t size)
     struct sr_err err;
     struct sr_config *config = make_config();
     scratch_write("join-peers", data, size);
-    if (sr_rejoin_take(config, &err) == SR_OK) {
+    if (sr_rejoin_load(config, &err) == SR_OK) {
         sr_check(config->cluster.join != NULL && config->cluster.join->peers_count >= 1 &&
                  config->cluster.join->peers_count <= SR_MEMBERS_MAX);
     }

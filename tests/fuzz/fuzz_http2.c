@@ -143,7 +143,7 @@ static void set_up(void)
     rpc.acceptor.fd = -1;
     rpc.acceptor.reserve_fd = -1;
     sr_check(rpc_loop_init(loop, &rpc, &err) == SR_OK);
-    rpc.connections_max = loop->guests.slots = 1;
+    rpc.connections_max = loop->handshakes.slots = 1;
     rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     loop->handler = (struct sr_rpc_handler){.on_call = on_call,
                                             .is_stream = is_stream,

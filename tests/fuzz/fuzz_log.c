@@ -158,7 +158,7 @@ static void put_frames(const uint8_t *data, size_t size)
         if (sr_raftlog_frame_bytes(frame.body) > file.size - offset) {
             break;
         }
-        memcpy(frame.before, tag, sizeof(tag));
+        memcpy(frame.prev_tag, tag, sizeof(tag));
         sr_check(sr_raftlog_frame_encrypt(sealer, (struct sr_raftlog_frame_pos){header.number, offset},
                                        &frame, bytes, file.data + offset, tag, &err) == SR_OK);
         offset += sr_raftlog_frame_bytes(frame.body);

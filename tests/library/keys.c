@@ -53,7 +53,7 @@ TEST(a_key_has_a_history)
     assert_bytes(last->records[0].value, "one");
     compact(first + 1);
     EXPECT(COMPACTED, get, db, T("a"), WITH(.revision = first));
-    assert_true(*last->advice != 0 && strstr(last->endpoint, "127.0.0.1") != NULL);
+    assert_true(*last->hint != 0 && strstr(last->endpoint, "127.0.0.1") != NULL);
 }
 
 TEST(ranges_end_where_they_should)

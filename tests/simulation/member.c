@@ -142,7 +142,7 @@ bool member_start(struct member *member)
         (unsigned long long)state.first_index, (unsigned long long)state.last_index,
         (unsigned long long)sr_store_durable_index(member->store), (unsigned long long)state.term);
     roster_applied(member);
-    sr_core_turn_end(member->core);
+    sr_core_step(member->core);
     return true;
 }
 
@@ -188,7 +188,7 @@ void member_stop(struct member *member)
     world_trace(member->world, "member %zu is to stop", member->at + 1);
     member_api_drain(member);
     sr_core_step_down(member->core);
-    sr_core_turn_end(member->core);
+    sr_core_step(member->core);
     member->stopping = true;
     member->stop_at_ns =
         member->world->now_ns + 2 * WORLD_MS * member->world->config.peer.election_timeout_ms;
@@ -309,7 +309,7 @@ void member_step(struct member *member)
         return;
     }
     run_due(member);
-    sr_core_turn_end(member->core);
+    sr_core_step(member->core);
     if (!member->failed && !member->disk.cut_came) {
         check_member(member);
         if (wants_end(member)) {

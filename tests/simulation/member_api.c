@@ -17,18 +17,18 @@
 
 static struct member *member_of(const struct sr_consensus *consensus)
 {
-    return service_unconst(consensus);
+    return api_unconst(consensus);
 }
 
 /* The client's request that waits for @sequence of @origin, if it waits as @kind. Otherwise NULL.
  */
 static const struct rpc_request *request_of(struct member_api *api, uint64_t origin,
-                                            uint64_t sequence, enum service_kind kind)
+                                            uint64_t sequence, enum api_pending_kind kind)
 {
     for (size_t i = 0; i < api->loop_count; i++) {
         if (api->origins.entries[i].origin == origin) {
-            const struct service_pending *pending =
-                service_pending_find(api->loops[i].service, sequence);
+            const struct api_pending *pending =
+                api_pending_find(api->loops[i].api, sequence);
             return pending->kind == kind ? rpc_request_of(pending->call) : NULL;
         }
     }
@@ -40,7 +40,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
     struct member *member = member_of(consensus);
     struct history *history = &member->world->history;
     const struct rpc_request *request =
-        request_of(&member->api, proposal->origin, proposal->sequence, SERVICE_WRITE);
+        request_of(&member->api, proposal->origin, proposal->sequence, API_PENDING_WRITE);
     uint64_t attempt =
         request != NULL && request->op != 0 ? request->attempt : history_attempt(history, 0);
     history_proposed(history, attempt, proposal->origin, proposal->sequence);
@@ -53,8 +53,8 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
 static bool is_answered_locally(struct member *member, const struct sr_read *read)
 {
     const struct world *world = member->world;
-    enum service_kind kind =
-        world_has_bug(world, WORLD_BUG_HASTY_READ) ? SERVICE_RANGE : API_PENDING_CATCH_UP;
+    enum api_pending_kind kind =
+        world_has_bug(world, WORLD_BUG_HASTY_READ) ? API_PENDING_RANGE : API_PENDING_CATCH_UP;
     if (world_has_bug(world, WORLD_BUG_HASTY_READ | WORLD_BUG_HASTY_REFUSAL)) {
         const struct rpc_request *request =
             request_of(&member->api, read->origin, read->sequence, kind);
@@ -119,7 +119,7 @@ static void pass_to_core(struct member *member)
         }
     }
     if (member->alive) {
-        sr_core_turn_end(member->core);
+        sr_core_step(member->core);
     }
 }
 
@@ -267,9 +267,9 @@ static void start_loop(struct member *member, size_t i)
     api->origins.entries[i].mailbox = &loop->mailbox;
     api->origins.count++;
     member_hooks_enter(loop);
-    loop->service = sr_service_new(&api->context, origin, &loop->mailbox);
+    loop->api = sr_api_new(&api->context, origin, &loop->mailbox);
     member_hooks_enter(NULL);
-    loop->handler = sr_service_handler(loop->service);
+    loop->handler = sr_api_handler(loop->api);
 }
 
 void member_api_start(struct member *member)
@@ -287,7 +287,7 @@ void member_api_start(struct member *member)
                     .audit = sr_audit_policy_of(&world->config),
                     .feature_level = feature_level,
                     .watch_metrics = &api->watch_metrics,
-                    .watch_progress_ms = world->config.client.watch_progress_ms},
+                    .watch_progress_interval_ms = world->config.client.watch_progress_ms},
         .loop_count = world_chance(world, 4) ? MEMBER_LOOPS_MAX : 1};
     sr_mailbox_init(&api->proposals, SIZE_MAX, ignore_mail, NULL);
     sr_mailbox_init(&api->reads, SIZE_MAX, ignore_mail, NULL);
@@ -316,7 +316,7 @@ void member_api_stop(struct member *member)
         rpcs_disconnect(loop);
         while (deliver_mail(loop)) {
         }
-        sr_service_free(loop->service);
+        sr_api_free(loop->api);
         member_hooks_enter(NULL);
         sr_mailbox_close(&loop->mailbox);
     }

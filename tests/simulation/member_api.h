@@ -25,7 +25,7 @@ enum preemption {
 
 struct member_loop {
     struct member *member;
-    struct sr_service *service;
+    struct sr_api *api;
     struct sr_rpc_handler handler;
     struct sr_mailbox mailbox;
     uint64_t run_at_ns; /* of the next iteration; WORLD_NEVER: it sleeps */
@@ -38,7 +38,7 @@ struct member_loop {
 };
 
 struct member_api {
-    struct sr_service_context context;
+    struct sr_api_env context;
     struct sr_watch_metrics watch_metrics;
     struct sr_origins origins;
     struct member_loop loops[MEMBER_LOOPS_MAX];

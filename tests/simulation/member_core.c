@@ -88,8 +88,8 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
         .commit_delay_ms = world->config.peer.commit_delay_ms,
         .log_state = *state,
         .log_bytes = sr_raftlog_disk_bytes(member->log),
-        .log_keep_bytes = member->sizes.keep_bytes,
-        .log_keep_entries = member->sizes.keep_entries,
+        .log_retention_bytes = member->sizes.keep_bytes,
+        .log_retention_entries = member->sizes.keep_entries,
         .snapshot_bytes = member->sizes.snapshot_bytes,
         .trailing_bytes = member->sizes.trailing_bytes,
         .metrics = &member->metrics,
@@ -117,19 +117,19 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
 void member_receive(struct member *member, uint64_t from, const struct sr_frame *frame)
 {
     sr_core_receive(member->core, from, frame);
-    sr_core_turn_end(member->core);
+    sr_core_step(member->core);
 }
 
 void member_link(struct member *member, uint64_t to, bool up)
 {
     sr_core_link(member->core, to, up);
-    sr_core_turn_end(member->core);
+    sr_core_step(member->core);
 }
 
 void member_propose(struct member *member, struct sr_proposal *proposal)
 {
     sr_core_propose(member->core, proposal);
-    sr_core_turn_end(member->core);
+    sr_core_step(member->core);
 }
 
 void member_propose_own(struct member *member, Strongroom__Command *command)
@@ -151,7 +151,7 @@ void member_propose_own(struct member *member, Strongroom__Command *command)
 void member_move_leader(struct member *member, uint64_t to)
 {
     sr_core_move_leader(member->core, to);
-    sr_core_turn_end(member->core);
+    sr_core_step(member->core);
 }
 
 bool member_info(const struct member *member, struct sr_consensus_info *ret)

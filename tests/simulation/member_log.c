@@ -75,7 +75,7 @@ static void log_submit(void *arg, struct sr_core_op *op)
     push(&member->ops_end, &op->msg);
     /* Some members do, so that a wrong lookup makes the states differ. */
     for (unsigned i = 0; op->kind == SR_CORE_APPEND && member->id % 2 == 1 && i < op->count; i++) {
-        sr_store_look_ahead(member->store, op->entries[i].buf.base, op->entries[i].buf.len);
+        sr_store_prefetch(member->store, op->entries[i].buf.base, op->entries[i].buf.len);
     }
     if (member->group == NULL) {
         begin_group(member);

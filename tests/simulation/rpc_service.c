@@ -105,7 +105,7 @@ const struct sr_call_operations rpc_operations = {.reply = call_reply,
                                                   .end = call_end,
                                                   .reject = call_refuse,
                                                   .read = call_read,
-                                                  .gather = call_gather,
+                                                  .reserve = call_gather,
                                                   .resume = call_resume,
                                                   .has_space = call_has_room};
 

@@ -147,8 +147,8 @@ static void on_response(struct world *world, void *arg, const void *message)
 
 static void on_error(struct world *world, void *arg, enum sr_api_error error, const char *text)
 {
-    /* CLUSTER_UNKNOWN: the watch must be audited, and the member has not applied the policy. */
-    if (!rpc_is_transient(error) && error != SR_API_CLUSTER_UNKNOWN) {
+    /* MEMBERSHIP_UNKNOWN: the watch must be audited, and the member has not applied the policy. */
+    if (!rpc_is_transient(error) && error != SR_API_MEMBERSHIP_UNKNOWN) {
         complain(world, arg, text, ((struct watcher *)arg)->resume);
     }
 }

@@ -12,12 +12,12 @@
 
 #define QUIET_MS_MAX 15000 /* only a write tells us that a browser has gone */
 
-struct feed {
+struct event_stream {
     struct strongroom_stream *watch;
     char *text; /* the events that are being sent */
     size_t size;
     size_t sent;
-    bool has_ended;
+    bool is_finished;
 };
 
 static void print_event(FILE *out, const struct strongroom_record *record)
@@ -32,17 +32,17 @@ static void print_event(FILE *out, const struct strongroom_record *record)
 }
 
 /* Wait for more text. False: no memory. */
-static bool refill(struct feed *feed)
+static bool refill(struct event_stream *event_stream)
 {
-    free(feed->text);
-    *feed = (struct feed){.watch = feed->watch};
-    FILE *out = open_memstream(&feed->text, &feed->size);
+    free(event_stream->text);
+    *event_stream = (struct event_stream){.watch = event_stream->watch};
+    FILE *out = open_memstream(&event_stream->text, &event_stream->size);
     if (out == NULL) {
         return false;
     }
     const struct strongroom_options options = {.timeout_ms = QUIET_MS_MAX};
     const struct strongroom_result *result;
-    enum strongroom_code code = strongroom_next(feed->watch, &options, &result);
+    enum strongroom_code code = strongroom_next(event_stream->watch, &options, &result);
     for (size_t i = 0; i < result->event_count; i++) {
         print_event(out, &result->events[i].record);
     }
@@ -52,50 +52,50 @@ static bool refill(struct feed *feed)
     } else if (code == STRONGROOM_COMPACTED) {
         fputs("event: compacted\ndata: read the record again\n\n", out);
     }
-    feed->has_ended = code != STRONGROOM_OK && code != STRONGROOM_TIMEOUT;
+    event_stream->is_finished = code != STRONGROOM_OK && code != STRONGROOM_TIMEOUT;
     return fclose(out) == 0;
 }
 
 static ssize_t on_read(void *arg, uint64_t position, char *buffer, size_t capacity)
 {
-    struct feed *feed = arg;
+    struct event_stream *event_stream = arg;
     (void)position;
-    while (feed->sent == feed->size) {
-        if (feed->has_ended || !refill(feed)) {
+    while (event_stream->sent == event_stream->size) {
+        if (event_stream->is_finished || !refill(event_stream)) {
             return MHD_CONTENT_READER_END_OF_STREAM;
         }
     }
-    size_t size = feed->size - feed->sent < capacity ? feed->size - feed->sent : capacity;
-    memcpy(buffer, feed->text + feed->sent, size);
-    feed->sent += size;
+    size_t size = event_stream->size - event_stream->sent < capacity ? event_stream->size - event_stream->sent : capacity;
+    memcpy(buffer, event_stream->text + event_stream->sent, size);
+    event_stream->sent += size;
     return (ssize_t)size;
 }
 
 static void on_close(void *arg)
 {
-    struct feed *feed = arg;
-    strongroom_stream_close(feed->watch);
-    free(feed->text);
-    free(feed);
+    struct event_stream *event_stream = arg;
+    strongroom_stream_close(event_stream->watch);
+    free(event_stream->text);
+    free(event_stream);
 }
 
 struct reply follow_changes(const struct person *person, int64_t revision)
 {
     struct reply reply = {.status = MHD_HTTP_OK};
-    struct feed *feed = calloc(1, sizeof(*feed));
-    if (feed != NULL) {
+    struct event_stream *event_stream = calloc(1, sizeof(*event_stream));
+    if (event_stream != NULL) {
         reply.response =
-            MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 4096, on_read, feed, on_close);
+            MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 4096, on_read, event_stream, on_close);
     }
     if (reply.response == NULL) {
-        free(feed);
+        free(event_stream);
         return reply;
     }
     MHD_add_response_header(reply.response, "Content-Type", "text/event-stream");
 
     const struct strongroom_options options = {.flags = STRONGROOM_PREFIX, .revision = revision};
     const struct strongroom_result *result;
-    if (strongroom_watch(person->client, strongroom_text(person->prefix), &feed->watch, &options,
+    if (strongroom_watch(person->client, strongroom_text(person->prefix), &event_stream->watch, &options,
                          &result) != STRONGROOM_OK) {
         MHD_destroy_response(reply.response);
         reply = reply_failure(result);

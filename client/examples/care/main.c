@@ -52,7 +52,7 @@ struct reply reply_failure(const struct strongroom_result *result)
 {
     /* These texts have no key and no value in them, so they may be logged. */
     fprintf(stderr, "care-service: %s: %s; %s\n", result->endpoint, result->message,
-            result->advice);
+            result->hint);
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN || result->code == STRONGROOM_RESPONSE_LOST) {
         return reply_error(MHD_HTTP_GATEWAY_TIMEOUT, "it may have been saved: read the record");
     }
@@ -147,8 +147,8 @@ static struct reply route(struct strongroom *client, struct MHD_Connection *conn
 
 /* libmicrohttpd calls this for the headers, for each piece of the body, and at its end. */
 static enum MHD_Result on_request(void *client, struct MHD_Connection *connection, const char *url,
-                                  const char *method, const char *version, const char *piece,
-                                  size_t *piece_size, void **state)
+                                  const char *method, const char *version, const char *chunk,
+                                  size_t *chunk_size, void **state)
 {
     struct body *body = *state;
     (void)version;
@@ -156,12 +156,12 @@ static enum MHD_Result on_request(void *client, struct MHD_Connection *connectio
         *state = calloc(1, sizeof(*body));
         return *state != NULL ? MHD_YES : MHD_NO;
     }
-    if (*piece_size > 0) {
-        if (body->size + *piece_size <= sizeof(body->data)) {
-            memcpy(body->data + body->size, piece, *piece_size);
+    if (*chunk_size > 0) {
+        if (body->size + *chunk_size <= sizeof(body->data)) {
+            memcpy(body->data + body->size, chunk, *chunk_size);
         }
-        body->size += *piece_size;
-        *piece_size = 0;
+        body->size += *chunk_size;
+        *chunk_size = 0;
         return MHD_YES;
     }
     struct reply reply = route(client, connection, method, url, body);
@@ -175,9 +175,9 @@ static enum MHD_Result on_request(void *client, struct MHD_Connection *connectio
 }
 
 static void on_completed(void *arg, struct MHD_Connection *connection, void **state,
-                         enum MHD_RequestTerminationCode why)
+                         enum MHD_RequestTerminationCode reason)
 {
-    (void)arg, (void)connection, (void)why;
+    (void)arg, (void)connection, (void)reason;
     free(*state);
 }
 
@@ -225,7 +225,7 @@ int main(int argc, char **argv)
     if (strongroom_open(NULL, &client, &result) == STRONGROOM_OK) {
         code = serve(client, (uint16_t)port, &stop);
     } else {
-        fprintf(stderr, "care-service: %s; %s\n", result->message, result->advice);
+        fprintf(stderr, "care-service: %s; %s\n", result->message, result->hint);
     }
     strongroom_result_free(result);
     strongroom_close(client);

@@ -56,7 +56,7 @@ void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal)
         return;
     }
     uint64_t now_ns = core->env.now_ns(core->env.arg);
-    sr_gather_came(&core->batches.gather, 1, proposal->command.size, now_ns);
+    sr_group_commit_add(&core->batches.group_commit, 1, proposal->command.size, now_ns);
     proposal->deadline_ms = now_ns / 1000000u + SR_REQUEST_TIMEOUT_MS;
     sr_core_list_push(&core->batches.own, &proposal->msg);
 }
@@ -120,7 +120,7 @@ static void submit(struct sr_core *core, struct sr_core_batch *batch, struct sr_
     sr_check(raft_apply(&core->raft, &batch->request, &buffer, 1, NULL) == 0);
     *entry = (struct sr_buf){0}; /* libraft has it: same allocator */
     batch->index = batch->request.index;
-    batch->placed = true;
+    batch->appended = true;
     batch->queued = true;
     batch->next = core->batches.list;
     core->batches.list = batch;
@@ -133,8 +133,8 @@ static void propose_one(struct sr_core *core)
     struct sr_core_batch *batch = sr_zalloc(sizeof(*batch));
     struct sr_core_list taken = {0};
     struct sr_buf entry = {0};
-    const struct sr_gather *gather = &batches->gather;
-    size_t bytes = gather->waiting_bytes + gather->waiting * COMMAND_HEADER_BYTES;
+    const struct sr_group_commit *group_commit = &batches->group_commit;
+    size_t bytes = group_commit->waiting_bytes + group_commit->waiting * COMMAND_HEADER_BYTES;
     sr_buf_reserve(&entry,
                    bytes < SR_BATCH_FILL_BYTES ? bytes : 0); /* or it is copied as it grows */
     sr_batch_begin(&entry, raft_current_term(&core->raft));
@@ -145,7 +145,7 @@ static void propose_one(struct sr_core *core)
     add_own(core, batch, &entry);
     batches->own_first = !batches->own_first;
     batch->forwarded = (uint32_t)sr_batch_count(&entry) - batch->commands;
-    sr_gather_left(&batches->gather);
+    sr_group_commit_submitted(&batches->group_commit);
     submit(core, batch, &entry);
     for (struct sr_msg *msg = sr_core_list_pop(&taken); msg != NULL;
          msg = sr_core_list_pop(&taken)) {
@@ -162,29 +162,29 @@ static bool has_capacity(const struct sr_core *core)
     return !core->log_full && entries < SR_APPLY_ENTRIES_MAX && bytes < sr_budget(SR_BUDGET_APPLY);
 }
 
-size_t sr_core_gathers(const struct sr_core *core)
+size_t sr_core_group_missing(const struct sr_core *core)
 {
-    return sr_gather_missing(&core->batches.gather, core->turn_ns);
+    return sr_group_commit_missing(&core->batches.group_commit, core->step_ns);
 }
 
-unsigned sr_core_gathers_ms(const struct sr_core *core)
+unsigned sr_core_group_wait_ms(const struct sr_core *core)
 {
-    sr_check(core->batches.gather.deadline_ns > core->turn_ns);
-    return (unsigned)((core->batches.gather.deadline_ns - core->turn_ns + 999999) / 1000000);
+    sr_check(core->batches.group_commit.deadline_ns > core->step_ns);
+    return (unsigned)((core->batches.group_commit.deadline_ns - core->step_ns + 999999) / 1000000);
 }
 
 void sr_core_batches_propose(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;
-    if (batches->mark_due && sr_core_leads(core) && raft_transferee(&core->raft) == 0) {
-        batches->mark_due = false;
+    if (batches->noop_due && sr_core_is_leader(core) && raft_transferee(&core->raft) == 0) {
+        batches->noop_due = false;
         propose_one(core);
     }
-    while (sr_core_leads(core) && raft_transferee(&core->raft) == 0 && !core->transfer_wait.waits &&
-           !core->members.pauses &&
+    while (sr_core_is_leader(core) && raft_transferee(&core->raft) == 0 && !core->transfer_wait.is_waiting &&
+           !core->members.is_paused &&
            (batches->own.head != NULL || batches->forwarded.head != NULL) &&
            batches->in_flight < core->options.entries_in_flight && has_capacity(core) &&
-           sr_core_gathers(core) == 0) {
+           sr_core_group_missing(core) == 0) {
         propose_one(core);
     }
 }
@@ -201,8 +201,8 @@ void sr_core_batch_drop(struct sr_core *core, struct sr_core_batch *batch)
         link = &(*link)->next;
     }
     *link = batch->next;
-    batch->next = core->batches.spent;
-    core->batches.spent = batch;
+    batch->next = core->batches.finished;
+    core->batches.finished = batch;
 }
 
 void sr_core_batch_reject(struct sr_core *core, struct sr_core_batch *batch,
@@ -218,7 +218,7 @@ void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch)
 {
     sr_count(&core->metrics->proposals_committed, batch->commands);
     uint64_t now_ns = core->env.now_ns(core->env.arg);
-    sr_gather_committed(&core->batches.gather, batch->commands + batch->forwarded, now_ns);
+    sr_group_commit_committed(&core->batches.group_commit, batch->commands + batch->forwarded, now_ns);
     if (batch->queued) {
         sr_histogram_observe(&core->metrics->commit_duration, now_ns - batch->started_ns);
     }
@@ -233,7 +233,7 @@ void sr_core_batches_applied(struct sr_core *core, uint64_t index, uint64_t term
     struct sr_core_batch *next = NULL;
     for (struct sr_core_batch *batch = core->batches.list; batch != NULL; batch = next) {
         next = batch->next;
-        if (!batch->placed || batch->index != index) {
+        if (!batch->appended || batch->index != index) {
             continue;
         }
         if (batch->term == term) {
@@ -257,7 +257,7 @@ void sr_core_batches_lost_leadership(struct sr_core *core)
         batch->queued = false;
     }
     batches->in_flight = 0;
-    batches->mark_due = false;
+    batches->noop_due = false;
     for (struct sr_msg *msg = sr_core_list_pop(&batches->forwarded); msg != NULL;
          msg = sr_core_list_pop(&batches->forwarded)) {
         sr_core_forward_reply(core, forwarded_of(msg), NULL, false);
@@ -323,7 +323,7 @@ void sr_core_batches_expire(struct sr_core *core)
         if (batch->proposals.head != NULL || batch->queued) {
             continue; /* libraft's queue links it */
         }
-        if (!batch->placed && !batch->lost) {
+        if (!batch->appended && !batch->lost) {
             core->batches.forwards--;
         }
         sr_core_batch_drop(core, batch);
@@ -332,9 +332,9 @@ void sr_core_batches_expire(struct sr_core *core)
 
 void sr_core_batches_reap(struct sr_core *core)
 {
-    while (core->batches.spent != NULL) {
-        struct sr_core_batch *batch = core->batches.spent;
-        core->batches.spent = batch->next;
+    while (core->batches.finished != NULL) {
+        struct sr_core_batch *batch = core->batches.finished;
+        core->batches.finished = batch->next;
         sr_free(batch);
     }
 }

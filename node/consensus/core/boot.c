@@ -201,7 +201,7 @@ static bool elects_itself(const struct sr_core *core)
 }
 
 /* See election.c: libraft makes a sole voter the leader at once. */
-static int begin_term(struct sr_core *core, struct sr_raftlog_state *state, struct sr_err *err)
+static int start_term(struct sr_core *core, struct sr_raftlog_state *state, struct sr_err *err)
 {
     if (!elects_itself(core)) {
         return SR_OK;
@@ -231,8 +231,8 @@ int sr_core_boot_load(struct sr_core *core, const struct sr_core_options *option
     if (status == SR_OK) {
         status = read_entries(core, &state, err);
     }
-    if (status == SR_OK && sr_core_guarded(core, SR_GUARD_SOLE_TERM)) {
-        status = begin_term(core, &state, err);
+    if (status == SR_OK && sr_core_guard_enabled(core, SR_GUARD_SOLE_TERM)) {
+        status = start_term(core, &state, err);
     }
     if (status != SR_OK) {
         return status;
@@ -243,7 +243,7 @@ int sr_core_boot_load(struct sr_core *core, const struct sr_core_options *option
     core->persisted = state.last_index;
     core->applies.applied = core->env.durable_index(core->env.arg);
     core->snapshots.released = state.first_index - 1;
-    sr_marks_init(&core->marks, state.first_index - 1, state.last_index, options->log_bytes);
+    sr_log_samples_init(&core->samples, state.first_index - 1, state.last_index, options->log_bytes);
     return SR_OK;
 }
 

@@ -76,7 +76,7 @@ static void fetch_entries(struct sr_core *core, struct sr_core_peer *peer)
     core->env.task_submit(core->env.arg, task);
 }
 
-void sr_core_catch_up_turn(struct sr_core *core)
+void sr_core_catch_up_step(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
@@ -84,7 +84,7 @@ void sr_core_catch_up_turn(struct sr_core *core)
         if (catch_up->state == SR_CATCH_UP_IDLE) {
             continue;
         }
-        if (!sr_core_leads(core) || !peer->up) {
+        if (!sr_core_is_leader(core) || !peer->up) {
             sr_core_catch_up_stop(peer);
         } else if (catch_up->state == SR_CATCH_UP_WANTED) {
             fetch_entries(core, peer);
@@ -100,10 +100,10 @@ static void need_snapshot(struct sr_core *core, struct sr_core_peer *peer, uint6
 {
     peer->catch_up.state = SR_CATCH_UP_SNAPSHOT;
     peer->catch_up.snapshot_hint = peer->hint;
-    sr_core_retention_begin(core, peer, index);
+    sr_core_retention_start(core, peer, index);
 }
 
-static void send_slice(struct sr_core *core, struct sr_core_peer *peer, struct sr_core_task *task)
+static void send_batch(struct sr_core *core, struct sr_core_peer *peer, struct sr_core_task *task)
 {
     struct raft_entry *entries = sr_calloc(task->count, sizeof(*entries));
     struct sr_reader reader = sr_reader_of(task->data.data, task->data.size);
@@ -132,7 +132,7 @@ static void send_slice(struct sr_core *core, struct sr_core_peer *peer, struct s
 }
 
 /* It failed, perhaps for lack of descriptors. Treat it like a slice that was lost on its way. */
-static void try_later(const struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
+static void retry_later(const struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
 {
     peer->catch_up.prev = peer->catch_up.last = index - 1;
     peer->catch_up.sent_ms = core->now_ms;
@@ -144,7 +144,7 @@ void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task)
     struct sr_core_peer *peer = sr_core_peer(core, task->member);
     bool awaited = peer != NULL && peer->catch_up.state == SR_CATCH_UP_FETCHING &&
                    peer->catch_up.ticket == task->ticket;
-    if (!awaited || !sr_core_leads(core) || core->failed) {
+    if (!awaited || !sr_core_is_leader(core) || core->failed) {
         goto out;
     }
     if (task->status == SR_NOT_FOUND && task->index > core->persisted) {
@@ -156,12 +156,12 @@ void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task)
     } else if (task->status == SR_NOT_FOUND) {
         need_snapshot(core, peer, task->index);
     } else if (task->status == SR_NO_SPACE || task->status == SR_LIMIT) {
-        try_later(core, peer, task->index);
+        retry_later(core, peer, task->index);
     } else if (task->status != SR_OK) {
         sr_err_prefix(&task->err, "read log for a follower");
         sr_core_fail(core, &task->err);
     } else {
-        send_slice(core, peer, task);
+        send_batch(core, peer, task);
     }
 out:
     sr_core_task_free(task);

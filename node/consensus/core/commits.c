@@ -15,7 +15,7 @@
  */
 #include "node/consensus/core/internal.h"
 
-#define JUST_MS 4 /* less than any tick */
+#define DUPLICATE_WINDOW_MS 4 /* less than any tick */
 
 void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index)
 {
@@ -23,7 +23,7 @@ void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index)
 }
 
 /* The commit index that @peer will arrive at when it is told @commit. */
-static uint64_t reach(const struct sr_core_peer *peer, uint64_t commit)
+static uint64_t follower_commit(const struct sr_core_peer *peer, uint64_t commit)
 {
     uint64_t last = peer->hinted ? peer->hint : 0;
     return commit < last ? commit : last;
@@ -36,7 +36,7 @@ bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer
         return false;
     }
     peer->notified_term = append->term;
-    peer->notified_commit = reach(peer, append->leader_commit);
+    peer->notified_commit = follower_commit(peer, append->leader_commit);
     return true;
 }
 
@@ -48,7 +48,7 @@ bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_p
     }
     if (peer->was_commit_only && result->term == peer->accepted_term &&
         result->last_log_index == peer->accepted_index &&
-        core->now_ms - peer->accepted_ms < JUST_MS) {
+        core->now_ms - peer->accepted_ms < DUPLICATE_WINDOW_MS) {
         return false;
     }
     peer->accepted_term = result->term;
@@ -59,7 +59,7 @@ bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_p
 
 static void send_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_t commit)
 {
-    uint64_t index = reach(peer, commit);
+    uint64_t index = follower_commit(peer, commit);
     uint64_t term = sr_core_term_of(core, index);
     bool is_needed = peer->awaited > peer->notified_commit || index == raft_last_index(&core->raft);
     if (!peer->up || !is_needed || index <= peer->notified_commit || term == 0) {
@@ -73,9 +73,9 @@ static void send_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_
     peer->notified_commit = index;
 }
 
-void sr_core_commits_turn(struct sr_core *core)
+void sr_core_commits_step(struct sr_core *core)
 {
-    for (size_t i = 0; i < core->peer_count && sr_core_leads(core); i++) {
+    for (size_t i = 0; i < core->peer_count && sr_core_is_leader(core); i++) {
         send_commit(core, &core->peers[i], raft_commit_index(&core->raft));
     }
 }

@@ -11,10 +11,10 @@
 #define SNAPSHOT_BYTES ((size_t)16 * 1024 * 1024)
 /* libraft believes that it installs a snapshot. In fact the follower catches up from the log, so
  * libraft may ask again. */
-#define WANTED_AGAIN_MS 2000
+#define INSTALL_SNAPSHOT_TIMEOUT_MS 2000
 #define TRAILING_BYTES  ((size_t)4 * 1024 * 1024)
 
-static void refresh(struct sr_core *core)
+static void update_time(struct sr_core *core)
 {
     core->now_ms = core->env.now_ns(core->env.arg) / 1000000u;
 }
@@ -58,13 +58,13 @@ struct raft *sr_core_raft(struct sr_core *core)
     return &core->raft;
 }
 
-static void take_options(struct sr_core *core, const struct sr_core_options *options)
+static void init_options(struct sr_core *core, const struct sr_core_options *options)
 {
     core->options = *options;
     core->options.members = NULL;
     core->metrics = options->metrics;
     core->env = options->env;
-    core->batches.gather.delay_ns = options->commit_delay_ms * UINT64_C(1000000);
+    core->batches.group_commit.delay_ns = options->commit_delay_ms * UINT64_C(1000000);
     if (core->options.snapshot_bytes == 0) {
         core->options.snapshot_bytes = SNAPSHOT_BYTES;
     }
@@ -76,17 +76,17 @@ static void take_options(struct sr_core *core, const struct sr_core_options *opt
     }
     core->entries = sr_calloc(SR_INFLIGHT_ENTRIES_MAX, sizeof(*core->entries));
     core->entry_pointers = sr_calloc(SR_INFLIGHT_ENTRIES_MAX, sizeof(void *));
-    core->pieces = sr_calloc(SR_BATCH_COMMANDS_MAX, sizeof(*core->pieces));
+    core->chunks = sr_calloc(SR_BATCH_COMMANDS_MAX, sizeof(*core->chunks));
     core->lengths = sr_calloc(SR_BATCH_COMMANDS_MAX, sizeof(*core->lengths));
     sr_core_members_init(core, options->members, options->member_count);
 }
 
 /* Draw the first number for questions to others. It is random, so that an answer to an earlier run
  * of this node is not taken for an answer to this one. */
-static uint64_t draw_number(struct sr_core *core)
+static uint64_t random_id(struct sr_core *core)
 {
     uint64_t high = core->env.random(core->env.arg);
-    if (!sr_core_guarded(core, SR_GUARD_NUMBERS)) {
+    if (!sr_core_guard_enabled(core, SR_GUARD_RANDOM_IDS)) {
         return 0;
     }
     return high << 31 | core->env.random(core->env.arg);
@@ -102,10 +102,10 @@ static void free_core(struct sr_core *core)
     sr_core_boot_close(core);
     sr_core_applies_close(core);
     sr_core_changes_close(core);
-    sr_marks_close(&core->marks);
+    sr_log_samples_close(&core->samples);
     sr_free(core->entries);
     sr_free(core->entry_pointers);
-    sr_free(core->pieces);
+    sr_free(core->chunks);
     sr_free(core->lengths);
     sr_free(core);
 }
@@ -126,7 +126,7 @@ static void set_up_raft(struct sr_core *core)
     raft_set_capacity_threshold(raft, 0);
     raft_set_snapshot_threshold(raft, UINT_MAX);
     raft_set_snapshot_trailing(raft, 1);
-    raft_set_install_snapshot_timeout(raft, WANTED_AGAIN_MS);
+    raft_set_install_snapshot_timeout(raft, INSTALL_SNAPSHOT_TIMEOUT_MS);
 }
 
 static void raft_closed(struct raft *raft)
@@ -138,10 +138,10 @@ int sr_core_start(const struct sr_core_options *options, struct sr_core **ret, s
 {
     sr_core_heap_init();
     struct sr_core *core = sr_zalloc(sizeof(*core));
-    take_options(core, options);
-    refresh(core);
-    core->reads.round = draw_number(core);
-    core->batches.next_id = draw_number(core);
+    init_options(core, options);
+    update_time(core);
+    core->reads.round = random_id(core);
+    core->batches.next_id = random_id(core);
     sr_core_io_init(core);
     sr_core_fsm_init(core);
     int status = sr_core_boot_load(core, options, err);
@@ -153,7 +153,7 @@ int sr_core_start(const struct sr_core_options *options, struct sr_core **ret, s
     sr_check(raft_start(&core->raft) == 0);
     sr_core_members_update(core);
     core->state = RAFT_FOLLOWER;
-    sr_core_rollback_start(core, &options->log_state, draw_number(core));
+    sr_core_rollback_start(core, &options->log_state, random_id(core));
     *ret = core;
     return SR_OK;
 }
@@ -180,9 +180,9 @@ void sr_core_tick(struct sr_core *core)
     if (core->failed) {
         return;
     }
-    refresh(core);
+    update_time(core);
     sr_core_raft_tick(core);
-    sr_core_doubt_tick(core);
+    sr_core_conflict_tick(core);
     sr_core_batches_expire(core);
     sr_core_reads_tick(core);
     sr_core_leases_tick(core);
@@ -231,13 +231,13 @@ void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_fram
     if (core->failed || peer == NULL) {
         return;
     }
-    refresh(core);
+    update_time(core);
     receive(core, peer, frame);
 }
 
 void sr_core_task_done(struct sr_core *core, struct sr_core_task *task)
 {
-    refresh(core);
+    update_time(core);
     if (task->kind == SR_CORE_FETCH) {
         sr_core_catch_up_task_done(core, task);
     } else {
@@ -262,9 +262,9 @@ void sr_core_applied(struct sr_core *core, uint64_t index)
 {
     if (index > core->applies.applied) {
         core->applies.applied = index;
-        if (core->members.record_due) {
-            core->members.record_index = index;
-            core->members.record_due = false;
+        if (core->members.membership_pending) {
+            core->members.membership_index = index;
+            core->members.membership_pending = false;
         }
         sr_core_reads_applied(core);
     }
@@ -280,28 +280,28 @@ void sr_core_yield(struct sr_core *core)
     core->yielding = true;
 }
 
-void sr_core_turn_end(struct sr_core *core)
+void sr_core_step(struct sr_core *core)
 {
     if (core->failed) {
         return;
     }
-    core->turn_ns = core->env.now_ns(core->env.arg);
-    core->now_ms = core->turn_ns / 1000000u;
-    sr_core_election_turn(core);
-    sr_core_members_turn(core);
-    sr_core_leadership_notice(core);
-    sr_core_rollback_turn(core);
+    core->step_ns = core->env.now_ns(core->env.arg);
+    core->now_ms = core->step_ns / 1000000u;
+    sr_core_election_step(core);
+    sr_core_members_step(core);
+    sr_core_leadership_update(core);
+    sr_core_rollback_step(core);
     sr_core_applies_drain(core);
     sr_core_batches_propose(core);
     sr_core_forward(core);
-    sr_core_reads_turn(core);
-    sr_core_commits_turn(core); /* unless an entry of this turn has said it */
-    sr_core_snapshots_turn(core);
-    sr_core_catch_up_turn(core);
-    sr_core_retention_turn(core);
-    sr_core_membership_turn(core);
-    sr_core_progress_turn(core);
-    sr_core_leadership_turn(core);
+    sr_core_reads_step(core);
+    sr_core_commits_step(core); /* unless an entry of this turn has said it */
+    sr_core_snapshots_step(core);
+    sr_core_catch_up_step(core);
+    sr_core_retention_step(core);
+    sr_core_membership_step(core);
+    sr_core_progress_step(core);
+    sr_core_leadership_step(core);
     sr_core_batches_reap(core);
 }
 

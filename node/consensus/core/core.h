@@ -7,7 +7,7 @@
  *   propose, read ─► waiting ─► one log entry, one read round ─► libraft ─► env: log, send, apply
  *   receive ───────► validated, split ─────────────────────────► libraft
  *
- * Inputs are only queued, or go to libraft. sr_core_turn_end then acts on all of them at once. So
+ * Inputs are only queued, or go to libraft. sr_core_step then acts on all of them at once. So
  * everything that arrives in one turn of the loop shares one log entry, one read round and one
  * frame.
  *
@@ -134,11 +134,11 @@ struct sr_core_options {
     unsigned commit_delay_ms; /* see gather.h */
     struct sr_raftlog_state log_state;
     uint64_t log_bytes;         /* on disk at open */
-    uint64_t log_keep_bytes;    /* see struct sr_consensus_options */
-    uint64_t log_keep_entries;  /* likewise */
+    uint64_t log_retention_bytes;    /* see struct sr_consensus_options */
+    uint64_t log_retention_entries;  /* likewise */
     size_t snapshot_bytes;      /* of log between two snapshots; 0: 16 MiB */
     size_t trailing_bytes;      /* of log kept in memory behind a snapshot; 0: 4 MiB */
-    uint64_t retention_bytes;   /* of log kept for a follower with a snapshot; 0: see limits.h */
+    uint64_t snapshot_hold_bytes;   /* of log kept for a follower with a snapshot; 0: see limits.h */
     unsigned entries_in_flight; /* own entries not yet committed; 0: 2 */
     struct sr_consensus_metrics *metrics;
     struct sr_store *store; /* whose leases the leader renews and ends; NULL: there are none */
@@ -155,20 +155,20 @@ enum sr_core_guard {
     SR_GUARD_READ_ROUND = 1 << 3,       /* a read asks a majority for its term */
     SR_GUARD_APPLY_PERSISTED = 1 << 4,  /* only what our own log has durably is applied */
     SR_GUARD_COMMITTED = 1 << 5,        /* entries that contradict committed ones are refused */
-    SR_GUARD_FORGOTTEN = 1 << 6,        /* no entries from before those in memory */
-    SR_GUARD_SNAPSHOT_BACK = 1 << 7,    /* no snapshot at a commit index that stepped back */
+    SR_GUARD_COMPACTED = 1 << 6,        /* no entries from before those in memory */
+    SR_GUARD_SNAPSHOT_REGRESSION = 1 << 7,    /* no snapshot at a commit index that stepped back */
     SR_GUARD_TRAILING = 1 << 8,         /* some entries stay in memory behind a snapshot */
     SR_GUARD_METADATA_DURABLE = 1 << 9, /* the state is durable before the metadata is */
-    SR_GUARD_REPEATS = 1 << 10,         /* entries under way are not sent again */
-    SR_GUARD_NUMBERS = 1 << 11,         /* answers to an earlier run do not count for this one */
+    SR_GUARD_RESEND = 1 << 10,         /* entries under way are not sent again */
+    SR_GUARD_RANDOM_IDS = 1 << 11,         /* answers to an earlier run do not count for this one */
     SR_GUARD_CHANGE_TERM = 1 << 12,     /* members change after an entry of this term */
     SR_GUARD_SOLE_TERM = 1 << 13,       /* a sole voter leads in a term of its own */
     SR_GUARD_LEARNER_VOTES = 1 << 14,   /* a learner that is asked for its vote may give it */
     SR_GUARD_ROLLBACK = 1 << 20,        /* a member that starts runs the rollback check */
     SR_GUARD_CONFIGURATION = 1 << 15,   /* a snapshot has the configuration of its index */
     SR_GUARD_COMMIT_FIRST = 1 << 16,    /* commits are told before the next configuration */
-    SR_GUARD_ASK_FIRST = 1 << 17,       /* a pre-vote before each election */
-    SR_GUARD_STAND_AGAIN = 1 << 18,     /* a leader that a mere term has deposed stands at once */
+    SR_GUARD_PRE_VOTE = 1 << 17,       /* a pre-vote before each election */
+    SR_GUARD_CAMPAIGN_AGAIN = 1 << 18,     /* a leader that a mere term has deposed stands at once */
     SR_GUARD_LEASES = 1 << 21,          /* a new leader lets all leases begin anew */
     SR_GUARD_LOST_VOTE = 1 << 19,       /* a member hears of its lost vote once that is committed */
     SR_GUARD_PROMOTION = 1 << 22,       /* a learner gets its promotion after two voters */
@@ -201,10 +201,10 @@ void sr_core_step_down(struct sr_core *core);
 /* Transfer leadership to the best voter, now and whenever this node leads again. Do all else as
  * before. */
 void sr_core_yield(struct sr_core *core);
-/* Drop all entries up to @index from libraft's memory, and release them, whatever log_keep_bytes
+/* Drop all entries up to @index from libraft's memory, and release them, whatever log_retention_bytes
  * says. Call it with each tick until it is done. */
-enum sr_forgetting { SR_FORGET_DONE, SR_FORGET_WAITS, SR_FORGET_NEEDS_ENTRY };
-enum sr_forgetting sr_core_forget(struct sr_core *core, uint64_t index);
+enum sr_truncate_status { SR_TRUNCATE_DONE, SR_TRUNCATE_PENDING, SR_TRUNCATE_NEEDS_ENTRY };
+enum sr_truncate_status sr_core_truncate_log(struct sr_core *core, uint64_t index);
 /* See sr_consensus_hold. */
 void sr_core_hold(struct sr_core *core, uint64_t index);
 /* See sr_consensus_move_leader. */
@@ -217,11 +217,11 @@ void sr_core_set_members(struct sr_core *core, const struct sr_core_member *memb
  * listens to them, too: one of them may lead by now. They count until the next
  * sr_core_set_members. */
 void sr_core_set_learned(struct sr_core *core, const uint64_t *members, size_t count);
-void sr_core_turn_end(struct sr_core *core);
+void sr_core_step(struct sr_core *core);
 /* After the end of a turn: for how many more commands others wait (gather.h). If that is not 0,
- * another turn is due after sr_core_gathers_ms at the latest. */
-size_t sr_core_gathers(const struct sr_core *core);
-unsigned sr_core_gathers_ms(const struct sr_core *core);
+ * another turn is due after sr_core_group_wait_ms at the latest. */
+size_t sr_core_group_missing(const struct sr_core *core);
+unsigned sr_core_group_wait_ms(const struct sr_core *core);
 
 /* See sr_consensus_progress. @ret_at_ms: when the leader said it; 0: never. */
 size_t sr_core_progress(const struct sr_core *core, struct sr_member_progress out[SR_MEMBERS_MAX],

@@ -47,7 +47,7 @@ static bool timer_expires(const struct sr_core *core)
     return core->now_ms + 1 >= raft->election_timer_start + timeout;
 }
 
-static void take_term(struct sr_core *core, uint64_t term)
+static void advance_term(struct sr_core *core, uint64_t term)
 {
     core->raft.current_term = term;
     core->raft.voted_for = core->options.self;
@@ -55,7 +55,7 @@ static void take_term(struct sr_core *core, uint64_t term)
     sr_core_write_vote(core);
 }
 
-void sr_core_election_forget_leader(struct sr_core *core)
+void sr_core_election_clear_leader(struct sr_core *core)
 {
     struct raft *raft = &core->raft;
     raft->follower_state.current_leader.id = 0;
@@ -71,17 +71,17 @@ void sr_core_election_abstain(struct sr_core *core, uint64_t term)
         return;
     }
     if (term > raft->current_term) {
-        sr_core_election_forget_leader(core);
-        take_term(core, term);
+        sr_core_election_clear_leader(core);
+        advance_term(core, term);
     } else if (raft->voted_for == 0) {
         raft->voted_for = core->options.self;
         sr_core_write_vote(core);
     }
 }
 
-static void ask_first(struct sr_core *core)
+static void force_pre_vote(struct sr_core *core)
 {
-    if (sr_core_guarded(core, SR_GUARD_ASK_FIRST)) {
+    if (sr_core_guard_enabled(core, SR_GUARD_PRE_VOTE)) {
         core->raft.candidate_state.in_pre_vote = true;
         core->raft.candidate_state.disrupt_leader = false;
     }
@@ -90,57 +90,57 @@ static void ask_first(struct sr_core *core)
 void sr_core_election_tick(struct sr_core *core)
 {
     if (core->raft.state == RAFT_CANDIDATE && timer_expires(core)) {
-        ask_first(core);
+        force_pre_vote(core);
     }
     if (core->raft.state != RAFT_FOLLOWER) {
         return;
     }
     bool silent = core->now_ms - core->leader_contact_ms >= core->options.election_timeout_ms;
-    bool may_stand = sr_core_is_voter(core, core->options.self) && sr_core_rollback_can_campaign(core);
+    bool can_campaign = sr_core_is_voter(core, core->options.self) && sr_core_rollback_can_campaign(core);
     if (sr_core_sole_voter(core)) {
-        if (timer_expires(core) && sr_core_guarded(core, SR_GUARD_SOLE_TERM)) {
-            take_term(core, core->raft.current_term + 1);
+        if (timer_expires(core) && sr_core_guard_enabled(core, SR_GUARD_SOLE_TERM)) {
+            advance_term(core, core->raft.current_term + 1);
         }
-    } else if (!may_stand) {
+    } else if (!can_campaign) {
         if (sr_core_is_voter(core, core->options.self)) {
             core->raft.election_timer_start = core->now_ms;
         }
         if (silent && core->raft.follower_state.current_leader.id != 0) {
-            sr_core_election_forget_leader(core);
+            sr_core_election_clear_leader(core);
         }
     }
 }
 
 /* ---- a leader that is deposed by a term alone ---- */
 
-bool sr_core_election_disturbs(const struct sr_core *core)
+bool sr_core_election_is_forced(const struct sr_core *core)
 {
-    return core->now_ms < core->stands_until_ms;
+    return core->now_ms < core->campaign_until_ms;
 }
 
 /* @member refuses our entries, because it has a higher term, @term. */
-void sr_core_election_outbid(struct sr_core *core, uint64_t member, uint64_t term)
+void sr_core_election_higher_term(struct sr_core *core, uint64_t member, uint64_t term)
 {
-    bool hands_over = core->stepping_down || core->yielding || core->retiring ||
+    bool is_transferring = core->stepping_down || core->yielding || core->retiring ||
                       raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL;
-    if (hands_over || !sr_core_guarded(core, SR_GUARD_STAND_AGAIN)) {
+    if (is_transferring || !sr_core_guard_enabled(core, SR_GUARD_CAMPAIGN_AGAIN)) {
         return; /* another member is about to take over, as intended */
     }
-    core->stands_until_ms = core->now_ms + core->options.election_timeout_ms;
+    core->campaign_until_ms = core->now_ms + core->options.election_timeout_ms;
     sr_log(SR_LOG_WARN, "consensus",
            "a member is ahead by terms: this node stands for election again",
            "member=%016" PRIx64 " term=%" PRIu64, member, term);
 }
 
 /* Stand as soon as all entries in memory are written: libraft does not do it earlier. */
-void sr_core_election_turn(struct sr_core *core)
+void sr_core_election_step(struct sr_core *core)
 {
     struct raft *raft = &core->raft;
-    if (!sr_core_election_disturbs(core) || raft->state == RAFT_CANDIDATE) {
+    if (!sr_core_election_is_forced(core) || raft->state == RAFT_CANDIDATE) {
         return;
     }
     if (raft->state == RAFT_LEADER || raft->follower_state.current_leader.id != 0) {
-        core->stands_until_ms = 0;
+        core->campaign_until_ms = 0;
     } else if (raft->last_stored == raft_last_index(raft) && sr_core_rollback_can_campaign(core)) {
         raft->election_timer_start =
             core->now_ms - raft->follower_state.randomized_election_timeout;
@@ -157,7 +157,7 @@ void sr_core_election_vote(struct sr_core *core, struct sr_core_peer *peer,
 {
     struct raft *raft = &core->raft;
     if (raft->state != RAFT_FOLLOWER || sr_core_is_voter(core, core->options.self) ||
-        !sr_core_guarded(core, SR_GUARD_LEARNER_VOTES)) {
+        !sr_core_guard_enabled(core, SR_GUARD_LEARNER_VOTES)) {
         sr_core_deliver(core, peer, request);
         return;
     }

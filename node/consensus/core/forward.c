@@ -32,7 +32,7 @@ static struct sr_proposal *proposal_of(struct sr_msg *msg)
 /* ---- on the follower ---- */
 
 /* Take as many commands as fit into one entry. The pieces point into the proposals. */
-static size_t gather_commands(struct sr_core *core, struct sr_core_batch *batch)
+static size_t collect_commands(struct sr_core *core, struct sr_core_batch *batch)
 {
     struct sr_core_list *own = &core->batches.own;
     size_t bytes = SR_BATCH_HEADER_BYTES;
@@ -45,7 +45,7 @@ static size_t gather_commands(struct sr_core *core, struct sr_core_batch *batch)
         }
         sr_core_list_pop(own);
         sr_core_list_push(&batch->proposals, &proposal->msg);
-        core->pieces[count] = (struct sr_bytes){proposal->command.data, proposal->command.size};
+        core->chunks[count] = (struct sr_bytes){proposal->command.data, proposal->command.size};
         core->lengths[count] = (uint32_t)proposal->command.size;
         if (batch->deadline_ms == 0 || proposal->deadline_ms < batch->deadline_ms) {
             batch->deadline_ms = proposal->deadline_ms;
@@ -60,7 +60,7 @@ static bool forward_one(struct sr_core *core, struct sr_core_peer *leader)
 {
     struct sr_core_batches *batches = &core->batches;
     struct sr_core_batch *batch = sr_zalloc(sizeof(*batch));
-    size_t count = gather_commands(core, batch);
+    size_t count = collect_commands(core, batch);
     batch->id = ++batches->next_id;
     batch->member = leader->id;
     batch->term = core->observed_term;
@@ -72,7 +72,7 @@ static bool forward_one(struct sr_core *core, struct sr_core_peer *leader)
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_FORWARD;
     envelope.forward = &forward;
-    if (!sr_core_send(core, leader, &envelope, core->pieces, count)) {
+    if (!sr_core_send(core, leader, &envelope, core->chunks, count)) {
         sr_core_list_prepend(&batches->own, &batch->proposals);
         sr_free(batch);
         return false;
@@ -80,7 +80,7 @@ static bool forward_one(struct sr_core *core, struct sr_core_peer *leader)
     batch->next = batches->list;
     batches->list = batch;
     batches->forwards++;
-    sr_gather_left(&batches->gather);
+    sr_group_commit_submitted(&batches->group_commit);
     return true;
 }
 
@@ -88,11 +88,11 @@ void sr_core_forward(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;
     struct sr_core_peer *leader = sr_core_peer(core, core->leader);
-    if (sr_core_leads(core) || leader == NULL || core->now_ms < batches->forward_not_before_ms) {
+    if (sr_core_is_leader(core) || leader == NULL || core->now_ms < batches->forward_not_before_ms) {
         return;
     }
     while (batches->own.head != NULL && batches->forwards < SR_CORE_FORWARDS_MAX &&
-           sr_core_gathers(core) == 0 && forward_one(core, leader)) {
+           sr_core_group_missing(core) == 0 && forward_one(core, leader)) {
     }
 }
 
@@ -100,7 +100,7 @@ static struct sr_core_batch *find_batch(const struct sr_core *core, uint64_t mem
 {
     struct sr_core_batch *batch = core->batches.list;
     while (batch != NULL &&
-           (batch->placed || batch->lost || batch->member != member || batch->id != id)) {
+           (batch->appended || batch->lost || batch->member != member || batch->id != id)) {
         batch = batch->next;
     }
     return batch;
@@ -116,7 +116,7 @@ void sr_core_forward_replied(struct sr_core *core, struct sr_core_peer *peer,
     sr_check(core->batches.forwards > 0);
     core->batches.forwards--;
     if (!reply->rejected) {
-        batch->placed = true;
+        batch->appended = true;
         batch->index = reply->index;
         batch->term = reply->term;
         return;
@@ -162,7 +162,7 @@ void sr_core_forward_reply(struct sr_core *core, const struct sr_core_forwarded 
     sr_core_send(core, peer, &envelope, NULL, 0);
 }
 
-static bool adds_up(const Strongroom__Forward *forward, const struct sr_bytes *payload)
+static bool lengths_are_valid(const Strongroom__Forward *forward, const struct sr_bytes *payload)
 {
     size_t total = 0;
     for (size_t i = 0; i < forward->n_lengths; i++) {
@@ -175,7 +175,7 @@ static bool adds_up(const Strongroom__Forward *forward, const struct sr_bytes *p
 
 /* Check what another member forwards. If it is no command, it must not get into the log, where
  * every member would have to apply it. */
-static bool all_commands(const struct sr_core *core, const Strongroom__Forward *forward,
+static bool commands_are_valid(const struct sr_core *core, const Strongroom__Forward *forward,
                          const struct sr_bytes *payload)
 {
     struct sr_reader reader = sr_reader_of(payload->data, payload->size);
@@ -193,7 +193,7 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
 {
     const Strongroom__Forward *forward = frame->envelope->forward;
     struct sr_core_batches *batches = &core->batches;
-    if (!adds_up(forward, &frame->payload)) {
+    if (!lengths_are_valid(forward, &frame->payload)) {
         sr_count(&core->metrics->rejected_messages, 1);
         return;
     }
@@ -202,23 +202,23 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
     forwarded->id = forward->batch;
     forwarded->deadline_ms = core->now_ms + SR_REQUEST_TIMEOUT_MS;
     forwarded->count = forward->n_lengths;
-    bool leads = sr_core_leads(core) && !core->stepping_down &&
+    bool is_leader = sr_core_is_leader(core) && !core->stepping_down &&
                  forward->term == raft_current_term(&core->raft);
     bool busy = batches->forwarded_count >= SR_CORE_FORWARDED_MAX ||
                 batches->forwarded_bytes + frame->payload.size > sr_budget(SR_BUDGET_PROPOSALS);
-    bool rejected = leads && !busy && !all_commands(core, forward, &frame->payload);
+    bool rejected = is_leader && !busy && !commands_are_valid(core, forward, &frame->payload);
     if (rejected) {
         sr_count(&core->metrics->rejected_messages, 1);
     }
-    if (!leads || busy || rejected) { /* to a leader there is nothing to try again with */
-        sr_core_forward_reply(core, forwarded, NULL, leads);
+    if (!is_leader || busy || rejected) { /* to a leader there is nothing to try again with */
+        sr_core_forward_reply(core, forwarded, NULL, is_leader);
         sr_core_forwarded_free(forwarded);
         return;
     }
     forwarded->lengths =
         sr_memdup(forward->lengths, forwarded->count * sizeof(*forwarded->lengths));
     sr_buf_append(&forwarded->payload, frame->payload.data, frame->payload.size);
-    sr_gather_came(&batches->gather, forwarded->count, forwarded->payload.size,
+    sr_group_commit_add(&batches->group_commit, forwarded->count, forwarded->payload.size,
                    core->env.now_ns(core->env.arg));
     batches->forwarded_count++;
     batches->forwarded_bytes += forwarded->payload.size;

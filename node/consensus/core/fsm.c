@@ -18,18 +18,18 @@
 #include "node/consensus/core/internal.h"
 #include "proto/batch.h"
 
-static bool may_apply(const struct sr_core *core, uint64_t index)
+static bool can_apply(const struct sr_core *core, uint64_t index)
 {
-    return index <= core->persisted || !sr_core_guarded(core, SR_GUARD_APPLY_PERSISTED);
+    return index <= core->persisted || !sr_core_guard_enabled(core, SR_GUARD_APPLY_PERSISTED);
 }
 
-static void hand_over(struct sr_core *core, uint64_t index, uint32_t type, const uint8_t *data,
+static void apply_or_hold(struct sr_core *core, uint64_t index, uint32_t type, const uint8_t *data,
                       size_t size)
 {
     struct sr_core_applies *applies = &core->applies;
     uint64_t term = sr_core_term_of(core, index);
     sr_check(term != 0); /* entries before a snapshot were handed over long ago */
-    if (applies->head == NULL && may_apply(core, index)) {
+    if (applies->head == NULL && can_apply(core, index)) {
         core->env.apply(core->env.arg, index, term, type, data, size);
         return;
     }
@@ -52,26 +52,26 @@ static void hand_over(struct sr_core *core, uint64_t index, uint32_t type, const
     applies->bytes += size;
 }
 
-static void pass(struct sr_core *core, uint64_t index, const uint8_t *data, size_t size)
+static void apply_command(struct sr_core *core, uint64_t index, const uint8_t *data, size_t size)
 {
     sr_check(index == core->applies.seen + 1);
     core->applies.seen = index;
     uint64_t term = sr_core_term_of(core, index); /* not what the entry says of itself */
-    hand_over(core, index, RAFT_COMMAND, data, size);
+    apply_or_hold(core, index, RAFT_COMMAND, data, size);
     sr_core_batches_applied(core, index, term);
-    sr_core_unsettled_applied(core, term, data, size);
+    sr_core_unknown_outcome_applied(core, term, data, size);
 }
 
-static void pass_gap(struct sr_core *core, uint64_t up_to)
+static void apply_gap(struct sr_core *core, uint64_t up_to)
 {
     while (core->applies.seen < up_to) {
         uint64_t index = ++core->applies.seen;
         struct sr_buf change = {0};
         if (sr_core_changes_take(core, index, &change)) {
-            hand_over(core, index, RAFT_CHANGE, change.data, change.size);
+            apply_or_hold(core, index, RAFT_CHANGE, change.data, change.size);
             sr_buf_close(&change);
         } else {
-            hand_over(core, index, RAFT_BARRIER, NULL, 0);
+            apply_or_hold(core, index, RAFT_BARRIER, NULL, 0);
         }
         sr_core_batches_applied(core, index, 0);
     }
@@ -82,16 +82,16 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     struct sr_core *core = fsm->data;
     uint64_t index = raft_last_applied(&core->raft) + 1;
     *result = NULL;
-    pass_gap(core, index - 1);
-    pass(core, index, buf->base, buf->len);
+    apply_gap(core, index - 1);
+    apply_command(core, index, buf->base, buf->len);
     return 0;
 }
 
 void sr_core_applies_drain(struct sr_core *core)
 {
     struct sr_core_applies *applies = &core->applies;
-    pass_gap(core, raft_last_applied(&core->raft));
-    while (applies->head != NULL && may_apply(core, applies->head->index)) {
+    apply_gap(core, raft_last_applied(&core->raft));
+    while (applies->head != NULL && can_apply(core, applies->head->index)) {
         struct sr_core_held *held = applies->head;
         applies->head = held->next;
         if (applies->head == NULL) {

@@ -12,23 +12,23 @@
 #include <stdint.h>
 
 /* It begins as zeros, but for delay_ns. */
-struct sr_gather {
+struct sr_group_commit {
     uint64_t delay_ns; /* the longest wait; 0: nobody waits */
     uint64_t deadline_ns;
     uint64_t committed_ns;
-    size_t under_way; /* commands that have left, and are not committed */
+    size_t in_flight; /* commands that have left, and are not committed */
     size_t expected;  /* answered, and not back yet */
     size_t waiting;
     size_t waiting_bytes;
 };
 
 /* @count commands of @bytes together have come. */
-void sr_gather_came(struct sr_gather *gather, size_t count, size_t bytes, uint64_t now_ns);
+void sr_group_commit_add(struct sr_group_commit *group_commit, size_t count, size_t bytes, uint64_t now_ns);
 /* All that waited have left: into the log, or to the leader. */
-void sr_gather_left(struct sr_gather *gather);
+void sr_group_commit_submitted(struct sr_group_commit *group_commit);
 /* @count commands that left here are committed. */
-void sr_gather_committed(struct sr_gather *gather, size_t count, uint64_t now_ns);
+void sr_group_commit_committed(struct sr_group_commit *group_commit, size_t count, uint64_t now_ns);
 /* For how many more the waiting ones wait. 0: they may leave, as always from deadline_ns on. */
-size_t sr_gather_missing(const struct sr_gather *gather, uint64_t now_ns);
+size_t sr_group_commit_missing(const struct sr_group_commit *group_commit, uint64_t now_ns);
 
 #endif

@@ -8,12 +8,12 @@
 
 #include "node/consensus/core/parts.h"
 
-static inline bool sr_core_guarded(const struct sr_core *core, enum sr_core_guard guard)
+static inline bool sr_core_guard_enabled(const struct sr_core *core, enum sr_core_guard guard)
 {
     return (core->options.guards_off & (uint32_t)guard) == 0;
 }
 
-static inline bool sr_core_leads(const struct sr_core *core)
+static inline bool sr_core_is_leader(const struct sr_core *core)
 {
     return core->raft.state == RAFT_LEADER;
 }
@@ -44,10 +44,10 @@ const struct sr_core_member *sr_core_desired(const struct sr_core *core, uint64_
 void sr_core_members_init(struct sr_core *core, const uint64_t *ids, size_t count);
 /* Make and free peers. Never call it while libraft is running a step. */
 void sr_core_members_update(struct sr_core *core);
-void sr_core_members_turn(struct sr_core *core);
+void sr_core_members_step(struct sr_core *core);
 
 /* membership.c */
-void sr_core_membership_turn(struct sr_core *core);
+void sr_core_membership_step(struct sr_core *core);
 /* On the leader: whether @member has answered within an election timeout. */
 bool sr_core_is_responsive(struct sr_core *core, uint64_t member);
 /* Whether a quorum must not depend on @member although it responds: it is shutting down, its disk
@@ -58,7 +58,7 @@ bool sr_core_is_impaired(struct sr_core *core, uint64_t member);
 bool sr_core_caught_up(struct sr_core *core, uint64_t member);
 
 /* progress.c */
-void sr_core_progress_turn(struct sr_core *core);
+void sr_core_progress_step(struct sr_core *core);
 void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *peer,
                            const Strongroom__Progress *message);
 
@@ -66,7 +66,7 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
 /* @run must differ from that of every earlier start. */
 void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state *found,
                             uint64_t run);
-void sr_core_rollback_turn(struct sr_core *core);
+void sr_core_rollback_step(struct sr_core *core);
 void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RollbackCheck *report);
 /* Whether @peer may not know yet that this node has restarted. It would attribute an acknowledgment
@@ -80,8 +80,8 @@ bool sr_core_rollback_can_campaign(const struct sr_core *core);
 
 /* retention.c */
 /* @peer needs entry @needs, which is not in the log any more. */
-void sr_core_retention_begin(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs);
-void sr_core_retention_turn(struct sr_core *core);
+void sr_core_retention_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs);
+void sr_core_retention_step(struct sr_core *core);
 /* Up to where the log may be released; at most @index. */
 uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index);
 void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *peer,
@@ -90,11 +90,11 @@ void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *pe
 /* election.c */
 void sr_core_election_tick(struct sr_core *core); /* call it before libraft's tick */
 bool sr_core_sole_voter(const struct sr_core *core);
-void sr_core_election_outbid(struct sr_core *core, uint64_t member, uint64_t term);
-void sr_core_election_turn(struct sr_core *core);
+void sr_core_election_higher_term(struct sr_core *core, uint64_t member, uint64_t term);
+void sr_core_election_step(struct sr_core *core);
 /* Whether to ask for votes even of members that believe they have a leader. */
-bool sr_core_election_disturbs(const struct sr_core *core);
-void sr_core_election_forget_leader(struct sr_core *core);
+bool sr_core_election_is_forced(const struct sr_core *core);
+void sr_core_election_clear_leader(struct sr_core *core);
 /* As a follower: go on to @term, unless that is past. Then give no further vote in the term. */
 void sr_core_election_abstain(struct sr_core *core, uint64_t term);
 /* Gives libraft a request for this node's vote, whatever role this node has in its own log. */
@@ -109,7 +109,7 @@ void sr_core_boot_close(struct sr_core *core);
 /* raft_io.c */
 void sr_core_io_init(struct sr_core *core);
 /* Whether the oldest write to the log has waited for the disk for SR_DISK_STALL_TIMEOUT_MS. */
-bool sr_core_log_hangs(const struct sr_core *core);
+bool sr_core_log_is_stalled(const struct sr_core *core);
 /* Make libraft's term and vote durable. */
 int sr_core_write_vote(struct sr_core *core);
 
@@ -162,8 +162,8 @@ void sr_core_proposal_reject(struct sr_core *core, struct sr_proposal *proposal,
 void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch);
 
 /* unsettled.c */
-void sr_core_unsettled_link(struct sr_core *core, uint64_t member);
-void sr_core_unsettled_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
+void sr_core_unknown_outcome_link_lost(struct sr_core *core, uint64_t member);
+void sr_core_unknown_outcome_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
                                size_t size);
 
 /* forward.c */
@@ -177,7 +177,7 @@ void sr_core_forward_reply(struct sr_core *core, const struct sr_core_forwarded 
 void sr_core_forwarded_free(struct sr_core_forwarded *forwarded);
 
 /* reads.c */
-void sr_core_reads_turn(struct sr_core *core);
+void sr_core_reads_step(struct sr_core *core);
 void sr_core_reads_tick(struct sr_core *core);
 void sr_core_reads_term_changed(struct sr_core *core); /* the leader or the term is another one */
 void sr_core_reads_link_lost(struct sr_core *core, uint64_t member);
@@ -195,7 +195,7 @@ void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer 
 /* leases.c */
 void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal);
 void sr_core_leases_tick(struct sr_core *core);
-void sr_core_leases_lead(struct sr_core *core); /* this node leads now */
+void sr_core_leases_promote(struct sr_core *core); /* this node leads now */
 /* On the leader: answer what @read asks. */
 void sr_core_leases_resolve(struct sr_core *core, struct sr_read *read);
 /* On a follower: add what @read asks to the question of the next round. False: it is full. */
@@ -209,15 +209,15 @@ void sr_core_lease_queries_resolve(struct sr_core *core, struct sr_core_lease_qu
 void sr_core_lease_queries_close(struct sr_core_lease_queries *lease_queries);
 
 /* leadership.c */
-void sr_core_leadership_notice(struct sr_core *core);
+void sr_core_leadership_update(struct sr_core *core);
 /* Transfer leadership if that is wanted, as soon as it is possible. */
-void sr_core_leadership_turn(struct sr_core *core);
+void sr_core_leadership_step(struct sr_core *core);
 
 /* space.c */
-void sr_core_space_turn(struct sr_core *core);
+void sr_core_space_step(struct sr_core *core);
 
 /* snapshots.c */
-void sr_core_snapshots_turn(struct sr_core *core);
+void sr_core_snapshots_step(struct sr_core *core);
 int sr_core_snapshots_put(struct sr_core *core, const struct raft_snapshot *snapshot,
                           struct raft_io_snapshot_put *request, raft_io_snapshot_put_cb cb);
 void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task);
@@ -246,17 +246,17 @@ bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer
 /* libraft wants to send @result to @peer. False: there is no need. */
 bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_peer *peer,
                               const struct raft_append_entries_result *result);
-void sr_core_commits_turn(struct sr_core *core);
+void sr_core_commits_step(struct sr_core *core);
 
 /* doubt.c */
 /* Entry @index is committed here, but @peer has it with another term, @term. */
-void sr_core_doubt_begin(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
+void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
                          uint64_t term);
-void sr_core_doubt_tick(struct sr_core *core);
+void sr_core_conflict_tick(struct sr_core *core);
 bool sr_core_is_committed(const struct sr_core *core, uint64_t index);
 /* The term in which entry @index is committed here; 0: not known. */
-uint64_t sr_core_doubt_answer(const struct sr_core *core, uint64_t index);
-void sr_core_doubt_told(struct sr_core *core, struct sr_core_peer *peer,
+uint64_t sr_core_committed_term(const struct sr_core *core, uint64_t index);
+void sr_core_conflict_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__TermProbeReply *reply);
 
 /* catch_up.c */
@@ -264,7 +264,7 @@ void sr_core_catch_up_wanted(struct sr_core *core, struct sr_core_peer *peer);
 void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, uint64_t rejected,
                              uint64_t last_index);
 void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task);
-void sr_core_catch_up_turn(struct sr_core *core);
+void sr_core_catch_up_step(struct sr_core *core);
 void sr_core_catch_up_stop(struct sr_core_peer *peer);
 
 #endif

@@ -27,12 +27,12 @@ static void check_queue_empty(const struct sr_core *core)
     sr_check(core->raft.legacy.pending[0] == queue);
 }
 
-static void step_into(struct sr_core *core, uint64_t term)
+static void become_leader(struct sr_core *core, uint64_t term)
 {
     core->floor = raft_last_index(&core->raft);
-    core->batches.mark_due = true;
+    core->batches.noop_due = true;
     core->progress.elected_ms = core->now_ms;
-    sr_core_leases_lead(core);
+    sr_core_leases_promote(core);
     for (size_t i = 0; i < core->peer_count; i++) {
         core->peers[i].sent_last = 0;
         core->peers[i].hinted = false;
@@ -45,7 +45,7 @@ static void step_into(struct sr_core *core, uint64_t term)
            term, core->floor);
 }
 
-static void step_out_of(struct sr_core *core)
+static void become_follower(struct sr_core *core)
 {
     check_queue_empty(core);
     sr_core_batches_lost_leadership(core);
@@ -56,7 +56,7 @@ static void step_out_of(struct sr_core *core)
            core->observed_term);
 }
 
-void sr_core_leadership_notice(struct sr_core *core)
+void sr_core_leadership_update(struct sr_core *core)
 {
     enum raft_state state = raft_state(&core->raft);
     uint64_t term = raft_current_term(&core->raft);
@@ -64,22 +64,22 @@ void sr_core_leadership_notice(struct sr_core *core)
     if (state == core->state && term == core->observed_term && leader == core->leader) {
         return;
     }
-    bool led = core->state == RAFT_LEADER;
-    bool leads = state == RAFT_LEADER;
+    bool was_leader = core->state == RAFT_LEADER;
+    bool is_leader = state == RAFT_LEADER;
     bool other_term = term != core->observed_term;
-    if (led && (!leads || other_term)) {
-        step_out_of(core);
+    if (was_leader && (!is_leader || other_term)) {
+        become_follower(core);
     }
-    if (leads && (!led || other_term)) {
-        step_into(core, term);
+    if (is_leader && (!was_leader || other_term)) {
+        become_leader(core, term);
     }
     if (leader != core->leader || other_term) {
         sr_core_reads_term_changed(core);
     }
-    if (leader != core->leader || (leads && other_term)) {
+    if (leader != core->leader || (is_leader && other_term)) {
         if (leader != 0) {
             sr_count(&core->metrics->leader_changes, 1);
-            if (!leads) {
+            if (!is_leader) {
                 sr_log(SR_LOG_INFO, "consensus", "follows", "leader=%016" PRIx64 " term=%" PRIu64,
                        leader, term);
             }
@@ -96,7 +96,7 @@ void sr_core_leadership_notice(struct sr_core *core)
  * answers, and does not repeat that. A member that lacks entries then ignores it. So we ask libraft
  * only when the member has all of our log. When it is close, we stop proposing, so that it gets
  * there. */
-static void transfer_to(struct sr_core *core, uint64_t member, const char *how)
+static void transfer_to(struct sr_core *core, uint64_t member, const char *log_text)
 {
     struct sr_core_transfer_wait *wait = &core->transfer_wait;
     raft_index match = 0;
@@ -107,13 +107,13 @@ static void transfer_to(struct sr_core *core, uint64_t member, const char *how)
     }
     if (match == raft_last_index(&core->raft)) {
         if (raft_transfer(&core->raft, &core->transfer, member, NULL) == 0) {
-            sr_log(SR_LOG_INFO, "consensus", how, "member=%016" PRIx64, member);
+            sr_log(SR_LOG_INFO, "consensus", log_text, "member=%016" PRIx64, member);
         }
         return;
     }
     wait->since_ms = wait->since_ms == 0 ? core->now_ms : wait->since_ms;
     if (core->now_ms - wait->since_ms <= core->options.election_timeout_ms) {
-        wait->waits = true;
+        wait->is_waiting = true;
     } else {
         wait->not_before_ms = core->now_ms + core->options.election_timeout_ms;
     }
@@ -121,7 +121,7 @@ static void transfer_to(struct sr_core *core, uint64_t member, const char *how)
 
 /* Whether @peer may lead next: a voter that keeps its vote. With @as_learner, a voter that stays as
  * a learner will do, too. A leader that is removed may find no other. */
-static bool may_take_over(const struct sr_core *core, const struct sr_core_peer *peer,
+static bool can_be_transferee(const struct sr_core *core, const struct sr_core_peer *peer,
                           bool as_learner)
 {
     const struct sr_core_member *desired = sr_core_desired(core, peer->id);
@@ -129,16 +129,16 @@ static bool may_take_over(const struct sr_core *core, const struct sr_core_peer 
            (desired->voter || as_learner);
 }
 
-/* The voter with the longest log, if that reaches @least; 0: there is none. */
-static uint64_t best_heir(struct sr_core *core, raft_index least, bool as_learner)
+/* The voter with the longest log, if that reaches @min_index; 0: there is none. */
+static uint64_t best_transferee(struct sr_core *core, raft_index min_index, bool as_learner)
 {
     uint64_t best = 0;
     raft_index best_match = 0;
     for (size_t i = 0; i < core->peer_count; i++) {
         const struct sr_core_peer *peer = &core->peers[i];
         raft_index match = 0;
-        if (may_take_over(core, peer, as_learner) &&
-            raft_match_index(&core->raft, peer->id, &match) == 0 && match >= least &&
+        if (can_be_transferee(core, peer, as_learner) &&
+            raft_match_index(&core->raft, peer->id, &match) == 0 && match >= min_index &&
             (best == 0 || match > best_match)) {
             best = peer->id;
             best_match = match;
@@ -147,19 +147,19 @@ static uint64_t best_heir(struct sr_core *core, raft_index least, bool as_learne
     return best;
 }
 
-/* Transfer leadership to the voter with the longest log, if that reaches @least. It takes over
+/* Transfer leadership to the voter with the longest log, if that reaches @min_index. It takes over
  * soonest. libraft itself might choose a voter that is down. */
-static void transfer_leadership(struct sr_core *core, raft_index least, const char *how)
+static void transfer_leadership(struct sr_core *core, raft_index min_index, const char *log_text)
 {
-    if (!sr_core_leads(core) || raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL) {
+    if (!sr_core_is_leader(core) || raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL) {
         return;
     }
-    uint64_t best = best_heir(core, least, false);
+    uint64_t best = best_transferee(core, min_index, false);
     if (best == 0 && sr_core_desired(core, core->options.self) == NULL) {
-        best = best_heir(core, least, true);
+        best = best_transferee(core, min_index, true);
     }
     if (best != 0) {
-        transfer_to(core, best, how);
+        transfer_to(core, best, log_text);
     }
 }
 
@@ -171,13 +171,13 @@ void sr_core_move_leader(struct sr_core *core, uint64_t member)
 
 /* Transfer leadership as asked, but not to a voter that is down: libraft would take no proposals
  * for an election timeout. */
-static void move(struct sr_core *core)
+static void transfer_if_requested(struct sr_core *core)
 {
     if (core->move_to == 0) {
         return;
     }
     const struct sr_core_peer *peer = sr_core_peer(core, core->move_to);
-    if (peer == NULL || !sr_core_leads(core) || core->now_ms >= core->move_deadline_ms) {
+    if (peer == NULL || !sr_core_is_leader(core) || core->now_ms >= core->move_deadline_ms) {
         core->move_to = 0;
         return;
     }
@@ -186,22 +186,22 @@ static void move(struct sr_core *core)
     }
 }
 
-void sr_core_leadership_turn(struct sr_core *core)
+void sr_core_leadership_step(struct sr_core *core)
 {
-    core->transfer_wait.waits = false;
+    core->transfer_wait.is_waiting = false;
     if (core->stepping_down || core->yielding || core->retiring) {
         transfer_leadership(core, 0, "hands leadership over");
-    } else if (sr_core_log_hangs(core)) {
+    } else if (sr_core_log_is_stalled(core)) {
         /* No write is answered before our own log has it, so a member with a working disk should
          * lead. If all disks hang, perhaps on one storage, nobody has more than we do, and we stay.
          */
         transfer_leadership(core, core->persisted + 1,
                             "hands leadership over: its disk does not answer");
     } else {
-        move(core);
-        sr_core_space_turn(core);
+        transfer_if_requested(core);
+        sr_core_space_step(core);
     }
-    if (!core->transfer_wait.waits) {
+    if (!core->transfer_wait.is_waiting) {
         core->transfer_wait.since_ms = 0;
     }
 }

@@ -19,7 +19,7 @@
 #include "proto/command.h"
 
 /* By now, the proposal has been applied or given up. */
-#define AGAIN_MS (SR_REQUEST_TIMEOUT_MS + 1000)
+#define EXPIRE_RETRY_MS (SR_REQUEST_TIMEOUT_MS + 1000)
 
 void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal)
 {
@@ -56,7 +56,7 @@ void sr_core_leases_tick(struct sr_core *core)
 {
     struct sr_lease found[64];
     struct sr_store *store = core->options.store;
-    if (store == NULL || core->state != RAFT_LEADER || !sr_core_leads(core)) {
+    if (store == NULL || core->state != RAFT_LEADER || !sr_core_is_leader(core)) {
         return;
     }
     size_t count = 0;
@@ -65,16 +65,16 @@ void sr_core_leases_tick(struct sr_core *core)
                           ? SR_LEASES_EXPIRED_MAX - core->leases_expiring
                           : 0;
         capacity = capacity < 64 ? capacity : 64;
-        count = sr_leases_find_expired(store, core->now_ms, AGAIN_MS, found, capacity);
+        count = sr_leases_find_expired(store, core->now_ms, EXPIRE_RETRY_MS, found, capacity);
         for (size_t i = 0; i < count; i++) {
             expire_lease(core, &found[i]);
         }
     } while (count == 64);
 }
 
-void sr_core_leases_lead(struct sr_core *core)
+void sr_core_leases_promote(struct sr_core *core)
 {
-    if (core->options.store != NULL && sr_core_guarded(core, SR_GUARD_LEASES)) {
+    if (core->options.store != NULL && sr_core_guard_enabled(core, SR_GUARD_LEASES)) {
         sr_leases_promote(core->options.store, core->now_ms + core->options.election_timeout_ms);
     }
 }
@@ -104,7 +104,7 @@ bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read)
     struct sr_core_lease_queries *lease_queries = &core->reads.lease_queries;
     struct sr_buf *ids = &lease_queries->ids[read->renews];
     size_t count = (lease_queries->ids[0].size + lease_queries->ids[1].size) / sizeof(int64_t);
-    if (read->lease_count > 0 && count + read->lease_count > SR_LEASES_ASKED_MAX) {
+    if (read->lease_count > 0 && count + read->lease_count > SR_LEASE_QUERIES_MAX) {
         return false;
     }
     read->position = ids->size / sizeof(int64_t);
@@ -136,7 +136,7 @@ void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
 {
     sr_buf_clear(&lease_queries->ids[0]);
     sr_buf_clear(&lease_queries->ids[1]);
-    if (message->n_query + message->n_renew <= SR_LEASES_ASKED_MAX) {
+    if (message->n_query + message->n_renew <= SR_LEASE_QUERIES_MAX) {
         sr_buf_append(&lease_queries->ids[0], message->query, message->n_query * sizeof(int64_t));
         sr_buf_append(&lease_queries->ids[1], message->renew, message->n_renew * sizeof(int64_t));
     }

@@ -67,7 +67,7 @@ int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *stat
 }
 
 /* Whether the log holds the same entry as the point. Then all entries before it agree, too. */
-static int agrees(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                   const struct sr_store_point *point, bool *ret, struct sr_err *err)
 {
     struct sr_buf scratch = {0};
@@ -109,7 +109,7 @@ static int put_metadata(struct sr_raftlog *log, const struct sr_store_point *poi
     return status;
 }
 
-int sr_log_begin_after(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                        const struct sr_store_point *point, struct sr_err *err)
 {
     bool keep = false;
@@ -123,7 +123,7 @@ int sr_log_begin_after(struct sr_raftlog *log, const struct sr_raftlog_state *st
         status = sr_raftlog_set_vote(log, point->term, 0, err);
     }
     if (status == SR_OK) {
-        status = agrees(log, state, point, &keep, err);
+        status = log_matches(log, state, point, &keep, err);
     }
     if (status == SR_OK && !keep) {
         status = sr_raftlog_reset(log, point->index, err);
@@ -137,7 +137,7 @@ int sr_log_begin_after(struct sr_raftlog *log, const struct sr_raftlog_state *st
     return status;
 }
 
-void sr_log_configuration_of_one(uint64_t id, struct sr_buf *out)
+void sr_log_single_voter_configuration(uint64_t id, struct sr_buf *out)
 {
     struct raft_configuration conf;
     struct raft_buffer encoded;

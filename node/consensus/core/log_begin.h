@@ -28,10 +28,10 @@ int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *stat
  * rises to that of the point if it is lower; otherwise term and vote stay. All is synced when this
  * returns, and after a crash it can be repeated. Close the log afterwards and open it again.
  * SR_INVALID: @point has no term or configuration. */
-int sr_log_begin_after(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                        const struct sr_store_point *point, struct sr_err *err);
 
 /* Append to @out the configuration of a cluster whose only voter is @id, as libraft encodes it. */
-void sr_log_configuration_of_one(uint64_t id, struct sr_buf *out);
+void sr_log_single_voter_configuration(uint64_t id, struct sr_buf *out);
 
 #endif

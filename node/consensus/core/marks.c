@@ -10,115 +10,115 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
-#define MARK_BYTES ((uint64_t)256 * 1024)
+#define SAMPLE_BYTES ((uint64_t)256 * 1024)
 
-static struct sr_mark *last_of(const struct sr_marks *marks)
+static struct sr_log_sample *last_of(const struct sr_log_samples *samples)
 {
-    return &marks->items[marks->count - 1];
+    return &samples->items[samples->count - 1];
 }
 
-static void push(struct sr_marks *marks, struct sr_mark mark)
+static void push(struct sr_log_samples *samples, struct sr_log_sample sample)
 {
-    if (marks->count == marks->capacity) {
-        marks->capacity = marks->capacity == 0 ? 64 : marks->capacity * 2;
-        marks->items = sr_realloc(marks->items, marks->capacity * sizeof(*marks->items));
+    if (samples->count == samples->capacity) {
+        samples->capacity = samples->capacity == 0 ? 64 : samples->capacity * 2;
+        samples->items = sr_realloc(samples->items, samples->capacity * sizeof(*samples->items));
     }
-    marks->items[marks->count++] = mark;
+    samples->items[samples->count++] = sample;
 }
 
-void sr_marks_init(struct sr_marks *marks, uint64_t first, uint64_t last, uint64_t bytes)
+void sr_log_samples_init(struct sr_log_samples *samples, uint64_t first, uint64_t last, uint64_t bytes)
 {
     sr_check(first <= last);
-    *marks = (struct sr_marks){0};
-    push(marks, (struct sr_mark){.index = first});
-    push(marks, (struct sr_mark){.index = last, .bytes = bytes});
+    *samples = (struct sr_log_samples){0};
+    push(samples, (struct sr_log_sample){.index = first});
+    push(samples, (struct sr_log_sample){.index = last, .bytes = bytes});
 }
 
-void sr_marks_close(struct sr_marks *marks)
+void sr_log_samples_close(struct sr_log_samples *samples)
 {
-    sr_free(marks->items);
-    *marks = (struct sr_marks){0};
+    sr_free(samples->items);
+    *samples = (struct sr_log_samples){0};
 }
 
-void sr_marks_add(struct sr_marks *marks, size_t size)
+void sr_log_samples_add(struct sr_log_samples *samples, size_t size)
 {
-    struct sr_mark end = *last_of(marks);
+    struct sr_log_sample end = *last_of(samples);
     /* The last mark moves with each entry. Once its stretch is full, a new mark begins. */
-    uint64_t stretch = marks->count < 2 ? 0 : end.bytes - marks->items[marks->count - 2].bytes;
+    uint64_t span = samples->count < 2 ? 0 : end.bytes - samples->items[samples->count - 2].bytes;
     end.index++;
     end.bytes += size;
-    if (marks->count < 2 || stretch >= MARK_BYTES) {
-        push(marks, end);
+    if (samples->count < 2 || span >= SAMPLE_BYTES) {
+        push(samples, end);
     } else {
-        *last_of(marks) = end;
+        *last_of(samples) = end;
     }
 }
 
-static uint64_t bytes_at(const struct sr_marks *marks, uint64_t index)
+static uint64_t bytes_at(const struct sr_log_samples *samples, uint64_t index)
 {
-    if (index <= marks->items[0].index) {
-        return marks->items[0].bytes;
+    if (index <= samples->items[0].index) {
+        return samples->items[0].bytes;
     }
-    if (index >= last_of(marks)->index) {
-        return last_of(marks)->bytes;
+    if (index >= last_of(samples)->index) {
+        return last_of(samples)->bytes;
     }
     size_t high = 1;
-    size_t count = marks->count - 1;
+    size_t count = samples->count - 1;
     while (count > 0) { /* the first mark at or after index */
         size_t half = count / 2;
-        if (marks->items[high + half].index < index) {
+        if (samples->items[high + half].index < index) {
             high += half + 1;
             count -= half + 1;
         } else {
             count = half;
         }
     }
-    const struct sr_mark *a = &marks->items[high - 1];
-    const struct sr_mark *b = &marks->items[high];
-    double part = (double)(index - a->index) / (double)(b->index - a->index);
-    return a->bytes + (uint64_t)((double)(b->bytes - a->bytes) * part);
+    const struct sr_log_sample *a = &samples->items[high - 1];
+    const struct sr_log_sample *b = &samples->items[high];
+    double fraction = (double)(index - a->index) / (double)(b->index - a->index);
+    return a->bytes + (uint64_t)((double)(b->bytes - a->bytes) * fraction);
 }
 
-void sr_marks_truncate(struct sr_marks *marks, uint64_t index)
+void sr_log_samples_truncate(struct sr_log_samples *samples, uint64_t index)
 {
     sr_check(index > 0);
-    struct sr_mark end = {.index = index - 1, .bytes = bytes_at(marks, index - 1)};
-    while (marks->count > 1 && last_of(marks)->index >= end.index) {
-        marks->count--;
+    struct sr_log_sample end = {.index = index - 1, .bytes = bytes_at(samples, index - 1)};
+    while (samples->count > 1 && last_of(samples)->index >= end.index) {
+        samples->count--;
     }
-    if (last_of(marks)->index < end.index) {
-        push(marks, end);
+    if (last_of(samples)->index < end.index) {
+        push(samples, end);
     }
 }
 
-void sr_marks_release(struct sr_marks *marks, uint64_t index)
+void sr_log_samples_release(struct sr_log_samples *samples, uint64_t index)
 {
-    struct sr_mark start = {.index = index, .bytes = bytes_at(marks, index)};
-    if (index <= marks->items[0].index || index > last_of(marks)->index) {
+    struct sr_log_sample start = {.index = index, .bytes = bytes_at(samples, index)};
+    if (index <= samples->items[0].index || index > last_of(samples)->index) {
         return;
     }
-    size_t gone = 0;
-    while (gone + 1 < marks->count && marks->items[gone + 1].index <= index) {
-        gone++;
+    size_t dropped = 0;
+    while (dropped + 1 < samples->count && samples->items[dropped + 1].index <= index) {
+        dropped++;
     }
-    memmove(marks->items, marks->items + gone, (marks->count - gone) * sizeof(*marks->items));
-    marks->count -= gone;
-    marks->items[0] = start;
+    memmove(samples->items, samples->items + dropped, (samples->count - dropped) * sizeof(*samples->items));
+    samples->count -= dropped;
+    samples->items[0] = start;
 }
 
-uint64_t sr_marks_bytes_after(const struct sr_marks *marks, uint64_t index)
+uint64_t sr_log_samples_bytes_after(const struct sr_log_samples *samples, uint64_t index)
 {
-    return last_of(marks)->bytes - bytes_at(marks, index);
+    return last_of(samples)->bytes - bytes_at(samples, index);
 }
 
-uint64_t sr_marks_index_before(const struct sr_marks *marks, uint64_t to, uint64_t bytes)
+uint64_t sr_log_samples_index_before(const struct sr_log_samples *samples, uint64_t to, uint64_t bytes)
 {
-    uint64_t end = bytes_at(marks, to);
-    uint64_t low = marks->items[0].index;
+    uint64_t end = bytes_at(samples, to);
+    uint64_t low = samples->items[0].index;
     uint64_t high = to > low ? to : low;
     while (low < high) {
         uint64_t middle = low + (high - low + 1) / 2;
-        if (end - bytes_at(marks, middle) >= bytes) {
+        if (end - bytes_at(samples, middle) >= bytes) {
             low = middle;
         } else {
             high = middle - 1;

@@ -97,14 +97,14 @@ static void make_peer(struct sr_core *core, uint64_t member)
     sr_core_address(member, peer->address);
 }
 
-static void forget_peer(struct sr_core *core, struct sr_core_peer *peer)
+static void remove_peer(struct sr_core *core, struct sr_core_peer *peer)
 {
     uint64_t member = peer->id;
     sr_core_catch_up_stop(peer);
     sr_core_lease_queries_close(&peer->leases_in_flight);
     sr_core_lease_queries_close(&peer->leases_waiting);
     *peer = core->peers[--core->peer_count];
-    sr_core_unsettled_link(core, member);
+    sr_core_unknown_outcome_link_lost(core, member);
     sr_core_reads_link_lost(core, member);
 }
 
@@ -119,7 +119,7 @@ static bool is_in(const struct raft_configuration *conf, uint64_t member)
 }
 
 /* Hear whoever may lead by the committed configuration: a newer one may still be undone. */
-static bool wanted(const struct sr_core *core, uint64_t member)
+static bool is_needed(const struct sr_core *core, uint64_t member)
 {
     bool learned = false;
     for (size_t i = 0; i < core->members.learned_count; i++) {
@@ -141,10 +141,10 @@ void sr_core_members_update(struct sr_core *core)
 {
     size_t i = 0;
     while (i < core->peer_count) {
-        if (wanted(core, core->peers[i].id)) {
+        if (is_needed(core, core->peers[i].id)) {
             i++;
         } else {
-            forget_peer(core, &core->peers[i]);
+            remove_peer(core, &core->peers[i]);
         }
     }
     for (i = 0; i < core->members.desired_count; i++) {
@@ -172,8 +172,8 @@ void sr_core_set_members(struct sr_core *core, const struct sr_core_member *memb
     memcpy(core->members.desired, members, count * sizeof(*members));
     core->members.desired_count = count;
     core->members.learned_count = 0;
-    core->members.recorded = true;
-    core->members.record_due = true;
+    core->members.has_membership = true;
+    core->members.membership_pending = true;
     core->retiring = false;
     core->members.retry_ms = 0;
     sr_core_members_update(core);
@@ -188,7 +188,7 @@ void sr_core_set_learned(struct sr_core *core, const uint64_t *members, size_t c
 }
 
 /* If libraft's configuration changes, one of its two indexes changes. */
-void sr_core_members_turn(struct sr_core *core)
+void sr_core_members_step(struct sr_core *core)
 {
     struct sr_core_members *members = &core->members;
     const struct raft *raft = &core->raft;
@@ -206,10 +206,10 @@ void sr_core_members_turn(struct sr_core *core)
             peer->went_down = false;
             peer->sent_last = 0;
             peer->hinted = false; /* it may come back with another log */
-            peer->mistrusted = false;
+            peer->has_conflict = false;
             peer->reported_term = 0;
             sr_core_catch_up_stop(peer);
-            sr_core_unsettled_link(core, peer->id);
+            sr_core_unknown_outcome_link_lost(core, peer->id);
             sr_core_reads_link_lost(core, peer->id);
         }
     }

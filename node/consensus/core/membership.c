@@ -36,7 +36,7 @@
 /* How long to wait after libraft has refused a change. */
 #define RETRY_MS 250
 /* How often to look whether there is something to do. */
-#define LOOK_MS 20
+#define POLL_INTERVAL_MS 20
 /* A member that lacks no more than this of our log has caught up. */
 #define CAUGHT_UP_ENTRIES 256
 #define CAUGHT_UP_BYTES   ((uint64_t)4 * 1024 * 1024)
@@ -64,8 +64,8 @@ bool sr_core_is_impaired(struct sr_core *core, uint64_t member)
 {
     if (member == core->options.self) {
         return core->yielding || core->stepping_down || core->log_full || core->state_full ||
-               sr_core_log_hangs(core) ||
-               (!sr_core_rollback_can_campaign(core) && !sr_core_leads(core));
+               sr_core_log_is_stalled(core) ||
+               (!sr_core_rollback_can_campaign(core) && !sr_core_is_leader(core));
     }
     return sr_core_is_responsive(core, member) && sr_core_peer(core, member)->impaired;
 }
@@ -85,7 +85,7 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
      * memory may lack any amount, and may need a snapshot. */
     return !sr_core_is_impaired(core, member) && sr_core_term_of(core, match) != 0 &&
            raft_last_index(&core->raft) - match <= CAUGHT_UP_ENTRIES &&
-           sr_marks_bytes_after(&core->marks, match) <= CAUGHT_UP_BYTES;
+           sr_log_samples_bytes_after(&core->samples, match) <= CAUGHT_UP_BYTES;
 }
 
 /* Whether @member could acknowledge a new entry soon. A mere lag is no obstacle. */
@@ -114,19 +114,19 @@ static bool would_have_quorum(struct sr_core *core, uint64_t member, bool votes)
 
 /* ---- what comes next ---- */
 
-static bool may_vote(const struct sr_core_member *desired)
+static bool should_vote(const struct sr_core_member *desired)
 {
     return desired != NULL && desired->voter;
 }
 
 /* Find a voter that should not be one: the record has it as a learner, or not at all. */
-static struct step retire(struct sr_core *core, bool responding)
+static struct step demote(struct sr_core *core, bool responding)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *server = &conf->servers[i];
         const struct sr_core_member *desired = sr_core_desired(core, server->id);
-        if (server->role == RAFT_VOTER && !may_vote(desired) && server->id != core->options.self &&
+        if (server->role == RAFT_VOTER && !should_vote(desired) && server->id != core->options.self &&
             sr_core_is_responsive(core, server->id) == responding &&
             would_have_quorum(core, server->id, false)) {
             return (struct step){.kind = desired == NULL ? REMOVE : ASSIGN,
@@ -142,7 +142,7 @@ static struct step promote(struct sr_core *core)
     const struct raft_configuration *conf = &core->raft.configuration;
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *server = &conf->servers[i];
-        if (server->role == RAFT_STANDBY && may_vote(sr_core_desired(core, server->id)) &&
+        if (server->role == RAFT_STANDBY && should_vote(sr_core_desired(core, server->id)) &&
             sr_core_caught_up(core, server->id) && would_have_quorum(core, server->id, true)) {
             return (struct step){.kind = ASSIGN, .member = server->id, .role = RAFT_VOTER};
         }
@@ -151,7 +151,7 @@ static struct step promote(struct sr_core *core)
 }
 
 /* Find a change that does not touch the voters. */
-static struct step tend_others(const struct sr_core *core)
+static struct step next_learner_step(const struct sr_core *core)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     for (unsigned i = 0; i < conf->n; i++) {
@@ -176,17 +176,17 @@ static struct step tend_others(const struct sr_core *core)
  * last, after those who replace them have come. */
 static struct step next_step(struct sr_core *core)
 {
-    struct step step = retire(core, false);
+    struct step step = demote(core, false);
     if (step.kind == NOTHING) {
-        step = tend_others(core);
+        step = next_learner_step(core);
     }
     if (step.kind == NOTHING) {
         step = promote(core);
     }
     if (step.kind == NOTHING) {
-        step = retire(core, true);
+        step = demote(core, true);
     }
-    if (step.kind == NOTHING && !may_vote(sr_core_desired(core, core->options.self))) {
+    if (step.kind == NOTHING && !should_vote(sr_core_desired(core, core->options.self))) {
         step.kind = TRANSFER;
     }
     return step;
@@ -236,7 +236,7 @@ static bool busy(const struct sr_core *core)
 }
 
 /* Rule 5. */
-static bool remembers(const struct sr_core *core, const struct step *step)
+static bool is_membership_durable(const struct sr_core *core, const struct step *step)
 {
     const struct sr_core_members *members = &core->members;
     unsigned voters = sr_core_voters(&core->raft.configuration);
@@ -245,8 +245,8 @@ static bool remembers(const struct sr_core *core, const struct step *step)
     } else if (step->kind != ADD && sr_core_is_voter(core, step->member)) {
         voters--;
     }
-    return voters > 2 || (!members->record_due &&
-                          core->env.durable_index(core->env.arg) >= members->record_index);
+    return voters > 2 || (!members->membership_pending &&
+                          core->env.durable_index(core->env.arg) >= members->membership_index);
 }
 
 /* Rule 6. libraft would also delay the change until the new voter has all entries. */
@@ -264,34 +264,34 @@ static bool must_pause(const struct sr_core *core, const struct step *step)
 
 /* Rules 1 and 2. Each leader begins with an entry of its own (batch.c), so this becomes true by
  * itself. */
-static bool settled(const struct sr_core *core)
+static bool has_committed_in_term(const struct sr_core *core)
 {
     uint64_t committed_term = sr_core_term_of(core, raft_commit_index(&core->raft));
     return core->applies.applied >= core->floor &&
            (committed_term == raft_current_term(&core->raft) ||
-            !sr_core_guarded(core, SR_GUARD_CHANGE_TERM));
+            !sr_core_guard_enabled(core, SR_GUARD_CHANGE_TERM));
 }
 
-void sr_core_membership_turn(struct sr_core *core)
+void sr_core_membership_step(struct sr_core *core)
 {
-    core->members.pauses = false;
-    if (!sr_core_leads(core)) {
+    core->members.is_paused = false;
+    if (!sr_core_is_leader(core)) {
         core->retiring = false;
         return;
     }
-    if (core->state != RAFT_LEADER || !core->members.recorded || core->stepping_down ||
-        core->now_ms < core->members.retry_ms || busy(core) || !settled(core)) {
+    if (core->state != RAFT_LEADER || !core->members.has_membership || core->stepping_down ||
+        core->now_ms < core->members.retry_ms || busy(core) || !has_committed_in_term(core)) {
         return;
     }
     struct step step = next_step(core);
     core->retiring = step.kind == TRANSFER;
-    core->members.pauses = must_pause(core, &step);
-    if (core->transfer_wait.waits || core->members.pauses) {
+    core->members.is_paused = must_pause(core, &step);
+    if (core->transfer_wait.is_waiting || core->members.is_paused) {
         return;
     }
-    if (step.kind != NOTHING && !core->retiring && remembers(core, &step)) {
+    if (step.kind != NOTHING && !core->retiring && is_membership_durable(core, &step)) {
         do_step(core, &step);
     } else {
-        core->members.retry_ms = core->now_ms + LOOK_MS;
+        core->members.retry_ms = core->now_ms + POLL_INTERVAL_MS;
     }
 }

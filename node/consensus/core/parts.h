@@ -32,7 +32,7 @@ struct sr_core_batch {
     struct sr_core_batch *next;
     struct raft_apply request; /* on the leader; libraft links it into its own queue */
     bool queued;               /* it is in libraft's queue, and its memory must stay */
-    bool placed;               /* index and term are known */
+    bool appended;               /* index and term are known */
     bool lost;                 /* the leader did not answer: see unsettled.c */
     uint64_t id;               /* by which the leader's answer names a forwarded batch */
     uint64_t member;           /* to whom it was forwarded; 0: proposed here */
@@ -63,10 +63,10 @@ struct sr_core_batches {
     size_t forwarded_bytes;
     bool own_first;              /* the next entry takes own commands first */
     struct sr_core_batch *list;  /* on their way */
-    struct sr_core_batch *spent; /* to be freed at the end of the turn */
-    struct sr_gather gather;
+    struct sr_core_batch *finished; /* to be freed at the end of the turn */
+    struct sr_group_commit group_commit;
     unsigned in_flight; /* entries in libraft's queue */
-    bool mark_due;      /* a new leader owes the log an entry of its own */
+    bool noop_due;      /* a new leader owes the log an entry of its own */
     unsigned forwards;  /* without an answer yet */
     uint64_t next_id;
     uint64_t forward_not_before_ms;
@@ -144,7 +144,7 @@ struct sr_core_snapshots {
     uint64_t unfinished; /* a release up to here has further steps; 0: none has */
     uint64_t resume_ms;  /* when the next is due */
     uint64_t released;   /* the log was told to release up to here */
-    uint64_t forget;     /* no entry up to here is to be kept */
+    uint64_t truncate_index;     /* no entry up to here is to be kept */
     uint64_t hold;       /* but all from here on stay on disk; 0: none need to */
 };
 
@@ -233,7 +233,7 @@ struct sr_core_peer {
     uint64_t notified_commit; /* the commit index that it was last told */
     uint64_t awaited;     /* the last entry that its clients wait for */
     uint64_t notified_term;   /* of the last AppendEntries that it was sent */
-    bool mistrusted;    /* it contradicts an entry that is committed here: not heard as a leader */
+    bool has_conflict;    /* it contradicts an entry that is committed here: not heard as a leader */
     uint64_t reported_term; /* the term that it has for the entry in doubt; 0: no answer yet */
     uint64_t lost;      /* it acknowledged entries up to here and has lost some; 0: it has all */
     /* Entries under way: sent, and neither accepted nor refused yet. */
@@ -245,7 +245,7 @@ struct sr_core_peer {
     bool read_waiting;
     bool read_in_flight; /* in the round under way */
     bool term_confirmed;
-    bool is_spared; /* the last round did not need its answer: the next does not ask it */
+    bool skip_probe; /* the last round did not need its answer: the next does not ask it */
     uint64_t read_term_waiting; /* its term, as its question says */
     uint64_t read_round;
     uint64_t read_round_waiting;
@@ -263,11 +263,11 @@ struct sr_core_members {
     size_t desired_count;
     uint64_t learned[SR_PEERS_MAX];
     size_t learned_count;
-    bool recorded;   /* the desired members come from the cluster record */
-    bool record_due; /* the record is new: the next applied entry gives record_index */
-    uint64_t record_index;
+    bool has_membership;   /* the desired members come from the cluster record */
+    bool membership_pending; /* the record is new: the next applied entry gives membership_index */
+    uint64_t membership_index;
     uint64_t retry_ms; /* no change of members before */
-    bool pauses;       /* nothing is proposed until the next change has been appended */
+    bool is_paused;       /* nothing is proposed until the next change has been appended */
     struct raft_change request;
     /* libraft's configuration as members.c saw it last. */
     uint64_t seen_committed;
@@ -295,13 +295,13 @@ struct sr_core_boot {
 
 /* A leadership transfer that waits until the other member has all of our log. */
 struct sr_core_transfer_wait {
-    bool waits;        /* nothing is proposed meanwhile */
+    bool is_waiting;        /* nothing is proposed meanwhile */
     uint64_t since_ms; /* 0: it does not wait */
     uint64_t not_before_ms;
 };
 
 /* A committed entry that another member has in another term: doubt.c. */
-struct sr_core_doubt {
+struct sr_core_conflict {
     uint64_t index; /* 0: there is no doubt */
     uint64_t term;  /* ours */
 };
@@ -328,7 +328,7 @@ struct sr_core {
     bool log_full;
     bool state_full;
     bool ticking;     /* libraft is in its tick: what it sends now are heartbeats */
-    uint64_t turn_ns; /* when the last turn ended */
+    uint64_t step_ns; /* when the last turn ended */
     uint64_t now_ms;  /* when the present input came */
 
     struct sr_core_peer peers[SR_CORE_PEERS_MAX]; /* without ourselves */
@@ -345,7 +345,7 @@ struct sr_core {
     uint64_t persisted; /* durable */
     uint64_t term;      /* durable, as the vote */
     uint64_t voted_for;
-    struct sr_marks marks;
+    struct sr_log_samples samples;
 
     /* Leadership as last noticed. */
     enum raft_state state;
@@ -353,7 +353,7 @@ struct sr_core {
     uint64_t leader;
     uint64_t leader_contact_ms; /* the last entries or heartbeat of this term */
     uint64_t floor;
-    uint64_t stands_until_ms; /* only a higher term has deposed it: election.c */
+    uint64_t campaign_until_ms; /* only a higher term has deposed it: election.c */
 
     struct sr_core_batches batches;
     struct sr_core_reads reads;
@@ -366,14 +366,14 @@ struct sr_core {
     struct raft_transfer transfer;
     struct sr_core_transfer_wait transfer_wait;
     struct sr_core_space space;
-    struct sr_core_doubt doubt;
+    struct sr_core_conflict conflict;
     uint64_t move_to; /* the member that shall lead; 0: any */
     uint64_t move_deadline_ms;
 
     /* Scratch memory of the codec, large enough for any message. */
     Strongroom__Entry *entries;
     Strongroom__Entry **entry_pointers;
-    struct sr_bytes *pieces;
+    struct sr_bytes *chunks;
     uint32_t *lengths;
 };
 

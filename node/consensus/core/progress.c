@@ -34,7 +34,7 @@ static void add_member(struct sr_core *core, uint64_t member)
     }
 }
 
-static void gather_members(struct sr_core *core)
+static void collect_members(struct sr_core *core)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     core->progress.count = 0;
@@ -105,13 +105,13 @@ static bool has_changed(struct sr_core *core)
     return false;
 }
 
-void sr_core_progress_turn(struct sr_core *core)
+void sr_core_progress_step(struct sr_core *core)
 {
     uint64_t age_ms = core->now_ms - core->progress.reported_ms;
-    if (core->state == RAFT_LEADER && sr_core_leads(core) && age_ms >= PAUSE_MS_MIN &&
+    if (core->state == RAFT_LEADER && sr_core_is_leader(core) && age_ms >= PAUSE_MS_MIN &&
         (age_ms >= PERIOD_MS || has_changed(core)) && !awaits_responses(core)) {
         core->progress.reported_ms = core->now_ms;
-        gather_members(core);
+        collect_members(core);
         broadcast(core);
     }
 }
@@ -121,7 +121,7 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
 {
     struct sr_core_progress *progress = &core->progress;
     if (message->term != raft_current_term(&core->raft) || core->leader != peer->id ||
-        sr_core_leads(core) || message->n_members > SR_MEMBERS_MAX) {
+        sr_core_is_leader(core) || message->n_members > SR_MEMBERS_MAX) {
         return;
     }
     for (size_t i = 0; i < message->n_members; i++) {

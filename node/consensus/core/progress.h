@@ -27,7 +27,7 @@ struct sr_member_progress {
 };
 
 /* The state hash of a member at a replica check (storage/state/cluster.h). */
-struct sr_replica_report {
+struct sr_hash_report {
     uint64_t member;
     uint64_t index;
     int64_t revision;

@@ -43,7 +43,7 @@ struct sr_read {
     uint64_t deadline_ms; /* this and the next: consensus fills them in */
     uint64_t index;
     struct sr_read_lease *leases; /* owned */
-    size_t lease_count;           /* at most SR_LEASES_ASKED_MAX */
+    size_t lease_count;           /* at most SR_LEASE_QUERIES_MAX */
     bool renews;                  /* let them begin anew, unless they have run out */
     size_t position;                 /* consensus fills it in: of the first one in its question */
 };

@@ -55,7 +55,7 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_reject_message(core, peer, "vote result: term or features");
         return;
     }
-    if (core->raft.state != RAFT_CANDIDATE && sr_core_guarded(core, SR_GUARD_VOTE_RESULT)) {
+    if (core->raft.state != RAFT_CANDIDATE && sr_core_guard_enabled(core, SR_GUARD_VOTE_RESULT)) {
         return; /* late, as happens after every election */
     }
     if (!sr_core_rollback_can_campaign(core)) {
@@ -117,7 +117,7 @@ static uint64_t term_of(const Strongroom__Envelope *envelope)
 /* Whether to ignore the message: it is from a peer that we mistrust, as a leader or a candidate. */
 static bool is_ignored(const struct sr_core_peer *peer, const Strongroom__Envelope *envelope)
 {
-    return peer->mistrusted &&
+    return peer->has_conflict &&
            (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES ||
             envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE ||
             envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_TIMEOUT_NOW);

@@ -14,11 +14,11 @@
 /* A follower takes no more entries when its apply backlog is this many times its bounds. */
 #define BACKLOG_FACTOR 4
 
-void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer, const char *why)
+void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer, const char *reason)
 {
     sr_count(&core->metrics->rejected_messages, 1);
     sr_log(SR_LOG_ERROR, "consensus", "message refused", "member=%016" PRIx64 " reason=\"%s\"",
-           peer->id, why);
+           peer->id, reason);
 }
 
 void sr_core_deliver(struct sr_core *core, struct sr_core_peer *peer, struct raft_message *message)
@@ -66,29 +66,29 @@ static const char *check_append(const struct sr_core *core,
 }
 
 /* Whether the entry is committed here with another term than @term. */
-static bool contradicts(const struct sr_core *core, uint64_t index, uint64_t term)
+static bool conflicts_with_committed(const struct sr_core *core, uint64_t index, uint64_t term)
 {
     uint64_t ours = index == 0 ? 0 : sr_core_term_of(core, index);
     return sr_core_is_committed(core, index) && ours != 0 && ours != term;
 }
 
-static bool contradiction(struct sr_core *core, struct sr_core_peer *peer,
+static bool detect_conflict(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__AppendEntries *message)
 {
     if (message->term < raft_current_term(&core->raft) ||
-        !sr_core_guarded(core, SR_GUARD_COMMITTED)) {
+        !sr_core_guard_enabled(core, SR_GUARD_COMMITTED)) {
         return false; /* of the past: libraft refuses it before it looks */
     }
     uint64_t index = message->prev_log_index;
     uint64_t term = message->prev_log_term;
-    bool found = contradicts(core, index, term);
+    bool found = conflicts_with_committed(core, index, term);
     for (size_t i = 0; i < message->n_entries && !found; i++) {
         index++;
         term = message->entries[i]->term;
-        found = contradicts(core, index, term);
+        found = conflicts_with_committed(core, index, term);
     }
     if (found) {
-        sr_core_doubt_begin(core, peer, index, term);
+        sr_core_conflict_start(core, peer, index, term);
     }
     return found;
 }
@@ -104,12 +104,12 @@ static bool overloaded(const struct sr_core *core)
 
 /* Deliver the entries [from, to) of @message as a message of their own. libraft wants them in one
  * allocation. */
-static void deliver_part(struct sr_core *core, struct sr_core_peer *peer,
+static void deliver_range(struct sr_core *core, struct sr_core_peer *peer,
                          const Strongroom__AppendEntries *message, size_t from, size_t to,
                          struct sr_reader *reader)
 {
-    struct raft_message part = {.type = RAFT_APPEND_ENTRIES};
-    struct raft_append_entries *append = &part.append_entries;
+    struct raft_message request = {.type = RAFT_APPEND_ENTRIES};
+    struct raft_append_entries *append = &request.append_entries;
     append->term = message->term;
     append->prev_log_index = message->prev_log_index + from;
     append->prev_log_term = from == 0 ? message->prev_log_term : message->entries[from - 1]->term;
@@ -134,18 +134,18 @@ static void deliver_part(struct sr_core *core, struct sr_core_peer *peer,
             next += entry->buf.len;
         }
     }
-    sr_core_deliver(core, peer, &part);
+    sr_core_deliver(core, peer, &request);
 }
 
 /* How many entries of @message to leave out, because libraft has dropped them from memory here.
  * SIZE_MAX: the message ends before what is in memory. */
-static size_t forgotten(const struct sr_core *core, const Strongroom__AppendEntries *message)
+static size_t count_compacted(const struct sr_core *core, const Strongroom__AppendEntries *message)
 {
     const struct raft_trail *trail = &core->raft.trail;
     uint64_t prev = message->prev_log_index;
     if (prev >= trail->snapshot.index || prev > trail->offset || trail->offset == 0 ||
         message->term < raft_current_term(&core->raft) ||
-        !sr_core_guarded(core, SR_GUARD_FORGOTTEN)) {
+        !sr_core_guard_enabled(core, SR_GUARD_COMPACTED)) {
         return 0;
     }
     uint64_t skip = trail->snapshot.index - prev;
@@ -157,14 +157,14 @@ static size_t forgotten(const struct sr_core *core, const Strongroom__AppendEntr
 static void deliver_known(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__AppendEntries *message)
 {
-    struct raft_message part = {.type = RAFT_APPEND_ENTRIES};
-    part.append_entries = (struct raft_append_entries){
+    struct raft_message request = {.type = RAFT_APPEND_ENTRIES};
+    request.append_entries = (struct raft_append_entries){
         .term = message->term,
         .prev_log_index = core->raft.trail.snapshot.index,
         .prev_log_term = core->raft.trail.snapshot.term,
         .leader_commit = message->leader_commit,
     };
-    sr_core_deliver(core, peer, &part);
+    sr_core_deliver(core, peer, &request);
 }
 
 /* Before a new configuration, tell libraft what is committed already. It notes a configuration as
@@ -178,20 +178,20 @@ static void commit_before_change(struct sr_core *core, struct sr_core_peer *peer
     uint64_t term = from == 0 ? message->prev_log_term : message->entries[from - 1]->term;
     if (from < end && message->entries[from]->type == RAFT_CHANGE && prev > 0 &&
         core->raft.commit_index < prev && core->raft.commit_index < message->leader_commit &&
-        sr_core_term_of(core, prev) == term && sr_core_guarded(core, SR_GUARD_COMMIT_FIRST)) {
-        deliver_part(core, peer, message, from, from, reader);
+        sr_core_term_of(core, prev) == term && sr_core_guard_enabled(core, SR_GUARD_COMMIT_FIRST)) {
+        deliver_range(core, peer, message, from, from, reader);
     }
 }
 
 void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
                            const Strongroom__AppendEntries *message, struct sr_bytes payload)
 {
-    const char *why = check_append(core, message, payload);
-    if (why != NULL) {
-        sr_core_reject_message(core, peer, why);
+    const char *reason = check_append(core, message, payload);
+    if (reason != NULL) {
+        sr_core_reject_message(core, peer, reason);
         return;
     }
-    if (core->rollback.is_waiting || contradiction(core, peer, message)) {
+    if (core->rollback.is_waiting || detect_conflict(core, peer, message)) {
         return;
     }
     peer->append_term = message->term;
@@ -200,7 +200,7 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         core->leader_contact_ms = core->now_ms;
     }
     struct sr_reader reader = sr_reader_of(payload.data, payload.size);
-    size_t from = forgotten(core, message);
+    size_t from = count_compacted(core, message);
     if (from == SIZE_MAX) {
         deliver_known(core, peer, message);
         return;
@@ -213,19 +213,19 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         /* libraft notes a configuration at the index of the message's first entry. */
         size_t to = from + 1;
         while (to < end && (message->entries[to]->type != RAFT_CHANGE ||
-                            !sr_core_guarded(core, SR_GUARD_SPLIT_CHANGE))) {
+                            !sr_core_guard_enabled(core, SR_GUARD_SPLIT_CHANGE))) {
             to++;
         }
         to = to < end ? to : end;
         commit_before_change(core, peer, message, from, end, &reader);
-        deliver_part(core, peer, message, from, to, &reader);
+        deliver_range(core, peer, message, from, to, &reader);
         from = to;
     } while (from < end && !core->failed);
 }
 
 /* @peer may have lost entries that it had acknowledged in this term. libraft takes its answer for a
  * late message, and sends nothing more. So @peer catches up from the log on disk. */
-static void notice_loss(struct sr_core *core, struct sr_core_peer *peer,
+static void detect_lost_entries(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__AppendEntriesResult *message)
 {
     raft_index match = 0;
@@ -253,7 +253,7 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
         sr_core_reject_message(core, peer, "result: refused what it has");
         return;
     }
-    if (message->term == term && sr_core_leads(core)) {
+    if (message->term == term && sr_core_is_leader(core)) {
         peer->responded_ms = core->now_ms;
         peer->impaired = message->impaired;
         if (message->rejected != 0 || message->last_log_index >= peer->sent_last) {
@@ -263,10 +263,10 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
         if (message->rejected == 0) {
             sr_core_rollback_record(peer, term, message->last_log_index);
         }
-        notice_loss(core, peer, message);
+        detect_lost_entries(core, peer, message);
     }
-    if (message->term > term && sr_core_leads(core)) {
-        sr_core_election_outbid(core, peer->id, message->term);
+    if (message->term > term && sr_core_is_leader(core)) {
+        sr_core_election_higher_term(core, peer->id, message->term);
     }
     struct raft_message result = {.type = RAFT_APPEND_ENTRIES_RESULT};
     result.append_entries_result = (struct raft_append_entries_result){

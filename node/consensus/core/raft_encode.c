@@ -41,14 +41,14 @@ static bool send_entries(struct sr_core *core, struct sr_core_peer *peer,
         core->entries[i].type = (uint32_t)entry->type;
         core->entries[i].length = (uint32_t)entry->buf.len;
         core->entry_pointers[i] = &core->entries[i];
-        core->pieces[i] = (struct sr_bytes){.data = entry->buf.base, .size = entry->buf.len};
+        core->chunks[i] = (struct sr_bytes){.data = entry->buf.base, .size = entry->buf.len};
     }
     message.n_entries = count;
     message.entries = core->entry_pointers;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES;
     envelope.append_entries = &message;
-    return sr_core_send(core, peer, &envelope, core->pieces, count);
+    return sr_core_send(core, peer, &envelope, core->chunks, count);
 }
 
 static unsigned fill_frame(const struct raft_append_entries *append)
@@ -124,9 +124,9 @@ unsigned sr_core_sendable(const struct sr_core *core, const struct sr_core_peer 
     }
     bool voted = votes_in(&raft->configuration_committed, peer->id);
     bool votes = votes_in(&raft->configuration, peer->id);
-    if ((voted && !votes && sr_core_guarded(core, SR_GUARD_LOST_VOTE)) ||
+    if ((voted && !votes && sr_core_guard_enabled(core, SR_GUARD_LOST_VOTE)) ||
         (!voted && votes && prev < change && !is_on_two_disks(core, change) &&
-         sr_core_guarded(core, SR_GUARD_PROMOTION))) {
+         sr_core_guard_enabled(core, SR_GUARD_PROMOTION))) {
         return prev >= change ? 0 : (unsigned)(change - 1 - prev);
     }
     return append->n_entries;
@@ -136,10 +136,10 @@ unsigned sr_core_sendable(const struct sr_core *core, const struct sr_core_peer 
 static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
                           const struct raft_append_entries *from)
 {
-    struct raft_append_entries whole = *from;
-    whole.n_entries = sr_core_sendable(core, peer, from);
-    const struct raft_append_entries *append = &whole;
-    struct raft_append_entries rest = whole;
+    struct raft_append_entries sendable = *from;
+    sendable.n_entries = sr_core_sendable(core, peer, from);
+    const struct raft_append_entries *append = &sendable;
+    struct raft_append_entries rest = sendable;
     uint64_t last = append->prev_log_index + append->n_entries;
     if (!sr_core_commits_should_send(core, peer, append)) {
         return;
@@ -147,11 +147,11 @@ static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
     if (append->n_entries > 0) {
         sr_core_catch_up_stop(peer); /* libraft has what the follower needs in memory */
     }
-    bool under_way = peer->sent_last > 0 && peer->sent_term == append->term &&
+    bool in_flight = peer->sent_last > 0 && peer->sent_term == append->term &&
                      append->prev_log_index >= peer->sent_prev &&
                      append->prev_log_index < peer->sent_last &&
                      core->now_ms - peer->sent_ms < core->options.election_timeout_ms;
-    if (under_way && append->n_entries > 0 && sr_core_guarded(core, SR_GUARD_REPEATS)) {
+    if (in_flight && append->n_entries > 0 && sr_core_guard_enabled(core, SR_GUARD_RESEND)) {
         uint64_t skip = peer->sent_last - append->prev_log_index;
         if (skip >= append->n_entries) {
             rest.n_entries = 0;
@@ -160,7 +160,7 @@ static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
         }
     }
     if (rest.n_entries > 0) {
-        if (!under_way) {
+        if (!in_flight) {
             peer->sent_prev = append->prev_log_index;
             peer->sent_ms = core->now_ms;
         }
@@ -198,7 +198,7 @@ static void encode_vote(struct sr_core *core, struct sr_core_peer *peer,
     message.candidate_id = vote->candidate_id;
     message.last_log_index = vote->last_log_index;
     message.last_log_term = vote->last_log_term;
-    message.disrupt_leader = vote->disrupt_leader || sr_core_election_disturbs(core);
+    message.disrupt_leader = vote->disrupt_leader || sr_core_election_is_forced(core);
     message.pre_vote = vote->pre_vote;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE;

@@ -134,7 +134,7 @@ static int io_append(struct raft_io *io, struct raft_io_append *request,
     request->cb = cb;
     core->log_last = op->last;
     for (unsigned i = 0; i < n; i++) {
-        sr_marks_add(&core->marks, entries[i].buf.len);
+        sr_log_samples_add(&core->samples, entries[i].buf.len);
         if (entries[i].type == RAFT_CHANGE) {
             sr_core_changes_add(core, op->index + i, entries[i].buf.base, entries[i].buf.len);
         }
@@ -155,7 +155,7 @@ static int io_truncate(struct raft_io *io, raft_index index)
     }
     core->persisted = core->persisted < index ? core->persisted : index - 1;
     core->log_last = index - 1;
-    sr_marks_truncate(&core->marks, index);
+    sr_log_samples_truncate(&core->samples, index);
     sr_core_changes_truncate(core, index);
     struct sr_core_op *op = sr_zalloc(sizeof(*op));
     op->kind = SR_CORE_TRUNCATE;
@@ -186,7 +186,7 @@ void sr_core_op_done(struct sr_core *core, struct sr_core_op *op)
     sr_free(op);
 }
 
-bool sr_core_log_hangs(const struct sr_core *core)
+bool sr_core_log_is_stalled(const struct sr_core *core)
 {
     return core->ops != NULL && !core->log_full &&
            core->now_ms - core->ops->queued_ms >= SR_DISK_STALL_TIMEOUT_MS;

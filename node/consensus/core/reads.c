@@ -105,7 +105,7 @@ static bool send_read_index(struct sr_core *core, struct sr_core_peer *leader)
 }
 
 /* Move reads into the round. Their leases must fit into its question. */
-static void gather(struct sr_core *core)
+static void collect_reads(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
     sr_buf_clear(&reads->lease_queries.ids[0]);
@@ -115,7 +115,7 @@ static void gather(struct sr_core *core)
     }
 }
 
-static void turn_of_follower(struct sr_core *core)
+static void follower_step(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
     struct sr_core_peer *leader = sr_core_peer(core, core->leader);
@@ -124,7 +124,7 @@ static void turn_of_follower(struct sr_core *core)
         return;
     }
     reads->round++;
-    gather(core);
+    collect_reads(core);
     if (!send_read_index(core, leader)) {
         sr_core_list_prepend(&reads->waiting, &reads->in_flight);
         return;
@@ -135,12 +135,12 @@ static void turn_of_follower(struct sr_core *core)
     sr_count(&core->metrics->read_rounds, 1);
 }
 
-void sr_core_reads_turn(struct sr_core *core)
+void sr_core_reads_step(struct sr_core *core)
 {
-    if (sr_core_leads(core)) {
-        sr_core_reads_lead(core);
+    if (sr_core_is_leader(core)) {
+        sr_core_reads_leader_step(core);
     } else {
-        turn_of_follower(core);
+        follower_step(core);
     }
 }
 
@@ -151,7 +151,7 @@ void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *pee
                        const Strongroom__ReadIndex *message)
 {
     uint64_t round = message->round;
-    if (!sr_core_leads(core)) {
+    if (!sr_core_is_leader(core)) {
         sr_core_reads_reject(core, peer, round);
         return;
     }
@@ -190,7 +190,7 @@ void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
     reply.round = probe->round;
     reply.term = raft_current_term(&core->raft);
     reply.entry = probe->entry;
-    reply.entry_term = sr_core_doubt_answer(core, probe->entry);
+    reply.entry_term = sr_core_committed_term(core, probe->entry);
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE_REPLY;
     envelope.term_probe_reply = &reply;
@@ -202,7 +202,7 @@ void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer 
 {
     const struct sr_core_reads *reads = &core->reads;
     if (reply->entry != 0) {
-        sr_core_doubt_told(core, peer, reply);
+        sr_core_conflict_handle_reply(core, peer, reply);
     } else if (reads->is_in_flight && reads->round_leader == 0 && reads->round == reply->round &&
                reads->term == reply->term) {
         peer->term_confirmed = true;
@@ -249,9 +249,9 @@ void sr_core_reads_tick(struct sr_core *core)
     struct sr_core_reads *reads = &core->reads;
     struct sr_core_peer *leader = sr_core_peer(core, reads->round_leader);
     for (size_t i = 0; i < core->peer_count; i++) {
-        core->peers[i].is_spared = false;
+        core->peers[i].skip_probe = false;
     }
-    if (reads->is_in_flight && reads->round_leader == 0 && sr_core_leads(core)) {
+    if (reads->is_in_flight && reads->round_leader == 0 && sr_core_is_leader(core)) {
         sr_core_reads_probe(core);
     } else if (reads->is_in_flight && leader != NULL) {
         send_read_index(core, leader);

@@ -24,6 +24,6 @@ void sr_core_reads_probe(struct sr_core *core);
 /* Refuse all peers that wait for an index. */
 void sr_core_reads_reject_peers(struct sr_core *core);
 /* One turn on the leader: begin a round if anybody waits, and finish one that is confirmed. */
-void sr_core_reads_lead(struct sr_core *core);
+void sr_core_reads_leader_step(struct sr_core *core);
 
 #endif

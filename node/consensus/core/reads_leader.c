@@ -30,7 +30,7 @@ void sr_core_reads_reject(struct sr_core *core, struct sr_core_peer *peer, uint6
 static uint64_t read_index(struct sr_core *core)
 {
     uint64_t commit = raft_commit_index(&core->raft);
-    uint64_t floor = sr_core_guarded(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
+    uint64_t floor = sr_core_guard_enabled(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
     return floor > commit ? floor : commit;
 }
 
@@ -67,14 +67,14 @@ void sr_core_reads_probe(struct sr_core *core)
     envelope.term_probe = &message;
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
-        if (!peer->term_confirmed && !peer->is_spared && sr_core_is_voter(core, peer->id)) {
+        if (!peer->term_confirmed && !peer->skip_probe && sr_core_is_voter(core, peer->id)) {
             sr_core_send(core, peer, &envelope, NULL, 0);
         }
     }
     core->reads.sent_ms = core->now_ms;
 }
 
-static bool anybody_waits(const struct sr_core *core)
+static bool has_waiters(const struct sr_core *core)
 {
     bool waits = core->reads.waiting.head != NULL;
     for (size_t i = 0; i < core->peer_count; i++) {
@@ -133,7 +133,7 @@ static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requeste
                      : requester != NULL ? peer == requester
                                      : peer->term_confirmed;
     }
-    return confirmed > voters / 2 || !sr_core_guarded(core, SR_GUARD_READ_ROUND);
+    return confirmed > voters / 2 || !sr_core_guard_enabled(core, SR_GUARD_READ_ROUND);
 }
 
 void sr_core_reads_reject_peers(struct sr_core *core)
@@ -158,7 +158,7 @@ static void finish_round(struct sr_core *core)
         if (peer->read_in_flight) {
             send_index(core, peer, core->reads.index);
         }
-        peer->is_spared = !peer->term_confirmed;
+        peer->skip_probe = !peer->term_confirmed;
     }
     sr_core_reads_set_index(core, core->reads.index, NULL);
 }
@@ -175,11 +175,11 @@ static void respond_without_round(struct sr_core *core)
     }
 }
 
-void sr_core_reads_lead(struct sr_core *core)
+void sr_core_reads_leader_step(struct sr_core *core)
 {
-    sr_check(sr_core_leads(core));
+    sr_check(sr_core_is_leader(core));
     struct sr_core_reads *reads = &core->reads;
-    /* sr_core_leadership_notice ran before in this turn, so floor belongs to this term. */
+    /* sr_core_leadership_update ran before in this turn, so floor belongs to this term. */
     if (reads->is_in_flight && reads->term != raft_current_term(&core->raft)) {
         sr_core_reads_abort_round(core);
         sr_core_reads_reject_peers(core);
@@ -192,7 +192,7 @@ void sr_core_reads_lead(struct sr_core *core)
         if (reads->is_in_flight) {
             finish_round(core);
         }
-        if (!anybody_waits(core)) {
+        if (!has_waiters(core)) {
             return;
         }
         start_round(core);

@@ -21,9 +21,9 @@
 
 static uint64_t bytes_max(const struct sr_core *core)
 {
-    uint64_t keep = core->options.log_keep_bytes;
-    if (core->options.retention_bytes != 0) {
-        return core->options.retention_bytes;
+    uint64_t keep = core->options.log_retention_bytes;
+    if (core->options.snapshot_hold_bytes != 0) {
+        return core->options.snapshot_hold_bytes;
     }
     if (keep < SR_RETENTION_BYTES_MIN / SR_RETENTION_FACTOR) {
         return SR_RETENTION_BYTES_MIN;
@@ -43,7 +43,7 @@ static void send_snapshot_needed(struct sr_core *core, struct sr_core_peer *peer
     peer->retention.notified_ms = core->now_ms;
 }
 
-void sr_core_retention_begin(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs)
+void sr_core_retention_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs)
 {
     struct sr_core_retention *retention = &peer->retention;
     if (retention->index == 0) {
@@ -64,14 +64,14 @@ static void end_retention(struct sr_core_peer *peer)
     peer->retention = (struct sr_core_retention){0};
 }
 
-static void give_up_if_too_much(struct sr_core *core, struct sr_core_peer *peer)
+static void abort_if_over_limit(struct sr_core *core, struct sr_core_peer *peer)
 {
-    uint64_t bytes = sr_marks_bytes_after(&core->marks, peer->retention.index);
+    uint64_t bytes = sr_log_samples_bytes_after(&core->samples, peer->retention.index);
     uint64_t ms = core->now_ms - peer->retention.since_ms;
     if (bytes <= bytes_max(core) && ms <= SR_SNAPSHOT_PIN_MS_MAX) {
         return;
     }
-    sr_count(&core->metrics->retention_given_up, 1);
+    sr_count(&core->metrics->log_holds_aborted, 1);
     sr_log(SR_LOG_ERROR, "consensus",
            "a follower has not caught up in time: the log is not held for it any longer",
            "member=%016" PRIx64 " held_bytes=%" PRIu64 " held_ms=%" PRIu64, peer->id, bytes, ms);
@@ -88,7 +88,7 @@ static bool is_in_memory(const struct sr_core *core, uint64_t match)
     return sr_core_term_of(core, match == 0 ? 1 : match) != 0;
 }
 
-static void tend(struct sr_core *core, struct sr_core_peer *peer)
+static void update_retention(struct sr_core *core, struct sr_core_peer *peer)
 {
     raft_index match = 0;
     if (raft_match_index(&core->raft, peer->id, &match) == 0 && is_in_memory(core, match)) {
@@ -102,17 +102,17 @@ static void tend(struct sr_core *core, struct sr_core_peer *peer)
         core->now_ms - peer->retention.notified_ms >= NOTIFY_INTERVAL_MS) {
         send_snapshot_needed(core, peer);
     }
-    give_up_if_too_much(core, peer);
+    abort_if_over_limit(core, peer);
 }
 
-void sr_core_retention_turn(struct sr_core *core)
+void sr_core_retention_step(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
         if (core->peers[i].retention.index == 0) {
             continue;
         }
-        if (sr_core_leads(core)) {
-            tend(core, &core->peers[i]);
+        if (sr_core_is_leader(core)) {
+            update_retention(core, &core->peers[i]);
         } else {
             end_retention(&core->peers[i]);
         }
@@ -137,7 +137,7 @@ void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *pe
                              const Strongroom__SnapshotNeeded *message)
 {
     if (message->term == raft_current_term(&core->raft) && core->leader == peer->id &&
-        !sr_core_leads(core) && message->index > core->applies.seen) {
+        !sr_core_is_leader(core) && message->index > core->applies.seen) {
         core->env.snapshot_needed(core->env.arg, peer->id);
     }
 }

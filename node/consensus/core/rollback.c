@@ -47,7 +47,7 @@ bool sr_core_rollback_can_campaign(const struct sr_core *core)
 
 bool sr_core_rollback_report_pending(const struct sr_core *core, const struct sr_core_peer *peer)
 {
-    return sr_core_guarded(core, SR_GUARD_ROLLBACK) && peer->rollback.report_ms == 0;
+    return sr_core_guard_enabled(core, SR_GUARD_ROLLBACK) && peer->rollback.report_ms == 0;
 }
 
 void sr_core_rollback_record(struct sr_core_peer *peer, uint64_t term, uint64_t index)
@@ -79,7 +79,7 @@ static size_t list_voters(const struct sr_core *core, uint64_t ret[SR_CORE_VOTER
 }
 
 /* Only reports that answer the new round count from now on. */
-static void begin_round(struct sr_core *core)
+static void start_round(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
     check->round++;
@@ -103,9 +103,9 @@ void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state 
         .since_ms = core->now_ms,
         .warned_ms = core->now_ms,
     };
-    if (sr_core_guarded(core, SR_GUARD_ROLLBACK) && !sr_core_sole_voter(core)) {
+    if (sr_core_guard_enabled(core, SR_GUARD_ROLLBACK) && !sr_core_sole_voter(core)) {
         core->rollback.finding = found->finding;
-        begin_round(core);
+        start_round(core);
     }
 }
 
@@ -202,7 +202,7 @@ static void apply_rules(struct sr_core *core, const Strongroom__RollbackCheck *r
     }
 }
 
-static void take_report(struct sr_core *core, struct sr_core_peer *peer,
+static void handle_report(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__RollbackCheck *report)
 {
     struct sr_core_rollback *check = &core->rollback;
@@ -236,7 +236,7 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
         /* As the leader, it may have committed an entry that it had not synced, on voters that
          * reported before they received it. */
         if (core->rollback.is_checking && !core->rollback.has_timed_out) {
-            begin_round(core);
+            start_round(core);
         }
     }
     if (sender->round != report->round) {
@@ -247,7 +247,7 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
     sr_core_rollback_record(peer, report->term, report->applied_index);
     if (report->echo_round == core->rollback.round && !sender->has_reported) {
         sender->has_reported = true;
-        take_report(core, peer, report);
+        handle_report(core, peer, report);
     } else if (report->echo_round == core->rollback.round && core->rollback.is_waiting) {
         apply_rules(core, report); /* the missing voter may have been removed since */
     }
@@ -341,10 +341,10 @@ static void warn_if_blocked(struct sr_core *core)
     }
 }
 
-void sr_core_rollback_turn(struct sr_core *core)
+void sr_core_rollback_step(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
-    if (!sr_core_guarded(core, SR_GUARD_ROLLBACK)) {
+    if (!sr_core_guard_enabled(core, SR_GUARD_ROLLBACK)) {
         return;
     }
     if (check->is_checking) {

@@ -5,7 +5,7 @@
  *
  *   enough bytes ─► libraft's snapshot ─► held until the state is durable up to its index
  *     ─► metadata written to the log ─► libraft drops its memory up to it, less a trailing stretch
- *     ─► segments beyond log_keep_bytes or log_keep_entries are released
+ *     ─► segments beyond log_retention_bytes or log_retention_entries are released
  *
  * Bytes decide when, not entries as in libraft: the sizes of our entries differ by a factor of
  * 100,000. The trailing stretch is never empty. Otherwise a follower that is one entry behind would
@@ -23,17 +23,17 @@
 #define RELEASE_PAUSE_MS   100
 
 /* Whether libraft's memory has entries that are to be forgotten. */
-static bool remembers(const struct sr_core *core)
+static bool has_entries_to_truncate(const struct sr_core *core)
 {
-    return core->raft.trail.offset < core->snapshots.forget;
+    return core->raft.trail.offset < core->snapshots.truncate_index;
 }
 
-static bool enough(const struct sr_core *core)
+static bool is_snapshot_due(const struct sr_core *core)
 {
-    if (remembers(core) && core->raft.commit_index > core->snapshots.forget) {
+    if (has_entries_to_truncate(core) && core->raft.commit_index > core->snapshots.truncate_index) {
         return true;
     }
-    return sr_marks_bytes_after(&core->marks, core->snapshots.index) >=
+    return sr_log_samples_bytes_after(&core->samples, core->snapshots.index) >=
            core->options.snapshot_bytes;
 }
 
@@ -49,10 +49,10 @@ bool sr_core_snapshots_wanted(const struct sr_core *core)
         return false;
     }
     if (raft->configuration_committed_index != sr_core_changes_last(core, raft->commit_index) &&
-        sr_core_guarded(core, SR_GUARD_CONFIGURATION)) {
+        sr_core_guard_enabled(core, SR_GUARD_CONFIGURATION)) {
         return false;
     }
-    return !sr_core_guarded(core, SR_GUARD_SNAPSHOT_BACK) ||
+    return !sr_core_guard_enabled(core, SR_GUARD_SNAPSHOT_REGRESSION) ||
            (raft->commit_index > core->snapshots.index && raft->last_applied == raft->commit_index);
 }
 
@@ -88,13 +88,13 @@ int sr_core_snapshots_put(struct sr_core *core, const struct raft_snapshot *snap
 static uint64_t releasable(const struct sr_core *core)
 {
     uint64_t last = core->snapshots.index;
-    uint64_t entries = core->options.log_keep_entries;
-    uint64_t index = sr_marks_index_before(&core->marks, last, core->options.log_keep_bytes);
+    uint64_t entries = core->options.log_retention_entries;
+    uint64_t index = sr_log_samples_index_before(&core->samples, last, core->options.log_retention_bytes);
     if (entries > 0 && last > entries && last - entries > index) {
         index = last - entries;
     }
-    if (core->snapshots.forget > index && core->snapshots.forget <= last) {
-        index = core->snapshots.forget;
+    if (core->snapshots.truncate_index > index && core->snapshots.truncate_index <= last) {
+        index = core->snapshots.truncate_index;
     }
     return core->snapshots.hold != 0 && core->snapshots.hold <= index ? core->snapshots.hold - 1
                                                                       : index;
@@ -122,17 +122,17 @@ static void release_log(struct sr_core *core)
     core->env.task_submit(core->env.arg, task);
 }
 
-enum sr_forgetting sr_core_forget(struct sr_core *core, uint64_t index)
+enum sr_truncate_status sr_core_truncate_log(struct sr_core *core, uint64_t index)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
-    snapshots->forget = index;
-    if (remembers(core)) {
+    snapshots->truncate_index = index;
+    if (has_entries_to_truncate(core)) {
         /* It takes a new snapshot, and the last entry of a snapshot stays. */
-        return core->log_last > index && core->log_last > snapshots->index ? SR_FORGET_WAITS
-                                                                           : SR_FORGET_NEEDS_ENTRY;
+        return core->log_last > index && core->log_last > snapshots->index ? SR_TRUNCATE_PENDING
+                                                                           : SR_TRUNCATE_NEEDS_ENTRY;
     }
     release_log(core);
-    return snapshots->released >= index ? SR_FORGET_DONE : SR_FORGET_WAITS;
+    return snapshots->released >= index ? SR_TRUNCATE_DONE : SR_TRUNCATE_PENDING;
 }
 
 void sr_core_hold(struct sr_core *core, uint64_t index)
@@ -140,18 +140,18 @@ void sr_core_hold(struct sr_core *core, uint64_t index)
     core->snapshots.hold = index;
 }
 
-void sr_core_snapshots_turn(struct sr_core *core)
+void sr_core_snapshots_step(struct sr_core *core)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
     if (snapshots->unfinished != 0) {
         release_log(core);
     }
     if (snapshots->request == NULL) {
-        raft_set_snapshot_threshold(&core->raft, enough(core) ? 1 : UINT_MAX);
+        raft_set_snapshot_threshold(&core->raft, is_snapshot_due(core) ? 1 : UINT_MAX);
         return;
     }
     bool durable = core->env.durable_index(core->env.arg) >= snapshots->want_index ||
-                   !sr_core_guarded(core, SR_GUARD_METADATA_DURABLE);
+                   !sr_core_guard_enabled(core, SR_GUARD_METADATA_DURABLE);
     if (!snapshots->submitted && durable && core->now_ms >= snapshots->not_before_ms) {
         struct sr_core_task *task = snapshots->task;
         snapshots->submitted = true;
@@ -162,12 +162,12 @@ void sr_core_snapshots_turn(struct sr_core *core)
 
 static unsigned trailing(const struct sr_core *core, uint64_t index)
 {
-    if (!sr_core_guarded(core, SR_GUARD_TRAILING)) {
+    if (!sr_core_guard_enabled(core, SR_GUARD_TRAILING)) {
         return 0;
     }
-    uint64_t from = sr_marks_index_before(&core->marks, index, core->options.trailing_bytes);
-    if (from < core->snapshots.forget && core->snapshots.forget < index) {
-        from = core->snapshots.forget;
+    uint64_t from = sr_log_samples_index_before(&core->samples, index, core->options.trailing_bytes);
+    if (from < core->snapshots.truncate_index && core->snapshots.truncate_index < index) {
+        from = core->snapshots.truncate_index;
     }
     uint64_t count = index - from;
     return count == 0 ? 1 : count > UINT_MAX ? UINT_MAX : (unsigned)count;
@@ -185,7 +185,7 @@ static void metadata_done(struct sr_core *core)
     release_log(core);
 }
 
-static void try_later(struct sr_core *core, struct sr_core_task *task)
+static void retry_later(struct sr_core *core, struct sr_core_task *task)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
     task->status = SR_OK;
@@ -197,7 +197,7 @@ static void try_later(struct sr_core *core, struct sr_core_task *task)
 void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task)
 {
     if (task->kind == SR_CORE_METADATA && task->status == SR_NO_SPACE) {
-        try_later(core, task);
+        retry_later(core, task);
         return;
     }
     if (task->kind == SR_CORE_RELEASE && task->status == SR_AGAIN) {
@@ -213,7 +213,7 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
     } else {
         core->snapshots.released = task->index;
         core->snapshots.releasing = false;
-        sr_marks_release(&core->marks, task->index);
+        sr_log_samples_release(&core->samples, task->index);
         release_log(core); /* what has become old meanwhile */
     }
     sr_core_task_free(task);

@@ -30,26 +30,26 @@ static bool state_blocks(const struct sr_core *core)
     return entries >= SR_APPLY_ENTRIES_MAX || bytes >= sr_budget(SR_BUDGET_APPLY);
 }
 
-/* The voter with the longest log, if that reaches @least; 0: there is none. */
-static uint64_t best_voter(struct sr_core *core, raft_index least)
+/* The voter with the longest log, if that reaches @min_index; 0: there is none. */
+static uint64_t best_voter(struct sr_core *core, raft_index min_index)
 {
     uint64_t best = 0;
     for (size_t i = 0; i < core->peer_count; i++) {
         raft_index match = 0;
         if (core->peers[i].up && sr_core_is_voter(core, core->peers[i].id) &&
-            raft_match_index(&core->raft, core->peers[i].id, &match) == 0 && match >= least) {
+            raft_match_index(&core->raft, core->peers[i].id, &match) == 0 && match >= min_index) {
             best = core->peers[i].id;
-            least = match + 1;
+            min_index = match + 1;
         }
     }
     return best;
 }
 
-void sr_core_space_turn(struct sr_core *core)
+void sr_core_space_step(struct sr_core *core)
 {
     struct sr_core_space *space = &core->space;
     bool blocked = core->log_full || state_blocks(core);
-    if (!blocked || !sr_core_leads(core)) {
+    if (!blocked || !sr_core_is_leader(core)) {
         space->blocked = false;
         return;
     }

@@ -20,10 +20,10 @@
 #include "node/consensus/core/internal.h"
 #include "proto/batch.h"
 
-void sr_core_unsettled_link(struct sr_core *core, uint64_t member)
+void sr_core_unknown_outcome_link_lost(struct sr_core *core, uint64_t member)
 {
     for (struct sr_core_batch *batch = core->batches.list; batch != NULL; batch = batch->next) {
-        if (!batch->placed && !batch->lost && batch->member == member) {
+        if (!batch->appended && !batch->lost && batch->member == member) {
             batch->lost = true;
             core->batches.forwards--;
         }
@@ -32,7 +32,7 @@ void sr_core_unsettled_link(struct sr_core *core, uint64_t member)
 
 /* Whether an entry is @batch. All commands of a batch share one entry, and each command is unique.
  * So it is enough to look for the first one. */
-static bool holds(const uint8_t *data, size_t size, const struct sr_core_batch *batch)
+static bool entry_contains(const uint8_t *data, size_t size, const struct sr_core_batch *batch)
 {
     const struct sr_proposal *first = sr_container(batch->proposals.head, struct sr_proposal, msg);
     struct sr_bytes wanted = {first->command.data, first->command.size};
@@ -52,7 +52,7 @@ static bool holds(const uint8_t *data, size_t size, const struct sr_core_batch *
 /* The latest batch comes first in the list. So earlier commands stand before later ones again. Look
  * at all batches, not only at lost ones: the leader's answer may get lost while the link stays up.
  * If the entry were not recognised now, the batch would later seem never to have happened. */
-void sr_core_unsettled_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
+void sr_core_unknown_outcome_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
                                size_t size)
 {
     struct sr_core_batch *next = NULL;
@@ -63,12 +63,12 @@ void sr_core_unsettled_applied(struct sr_core *core, uint64_t term, const uint8_
         }
         if (term > batch->term) { /* also if placed: its index lies behind this entry */
             sr_core_list_prepend(&core->batches.own, &batch->proposals);
-        } else if (!batch->placed && holds(data, size, batch)) {
+        } else if (!batch->appended && entry_contains(data, size, batch)) {
             sr_core_batch_committed(core, batch);
         } else {
             continue;
         }
-        core->batches.forwards -= !batch->lost && !batch->placed;
+        core->batches.forwards -= !batch->lost && !batch->appended;
         core->batches.in_flight -= batch->queued;
         sr_core_batch_drop(core, batch);
     }

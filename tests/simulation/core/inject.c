@@ -16,7 +16,7 @@ void inject(struct sim *sim, size_t from, size_t to, Strongroom__Envelope *envel
         .payload = {payload, payload_size},
     };
     sr_core_receive(sim->nodes[to].core, from + 1, &frame);
-    sr_core_turn_end(sim->nodes[to].core);
+    sr_core_step(sim->nodes[to].core);
 }
 
 static void add_configuration(const struct sim *sim, struct sr_buf *payload)

@@ -72,9 +72,9 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
         .joins = at >= initial,
         .election_timeout_ms = sim->election_timeout_ms,
         .log_state = sim_disk_state(&node->disk),
-        .log_keep_bytes = sim->log_keep_bytes,
-        .log_keep_entries = sim->log_keep_entries,
-        .retention_bytes = sim->retention_bytes,
+        .log_retention_bytes = sim->log_keep_bytes,
+        .log_retention_entries = sim->log_keep_entries,
+        .snapshot_hold_bytes = sim->retention_bytes,
         .snapshot_bytes = sim->snapshot_bytes,
         .trailing_bytes = sim->trailing_bytes,
         .rollback_timeout_ms = sim->rollback_timeout_ms,
@@ -94,7 +94,7 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
         node->alive = true;
         sim_members_tell(node);
         node->tick_at_ns = sim->now_ns + sim_random(sim, SIM_TICK_MS * 1000000);
-        sr_core_turn_end(node->core);
+        sr_core_step(node->core);
     }
     return status;
 }
@@ -257,7 +257,7 @@ static void node_step(struct sim_node *node)
         turned = true;
     }
     if (turned) {
-        sr_core_turn_end(node->core);
+        sr_core_step(node->core);
         sim_members_check_leader(node);
     }
 }
@@ -322,7 +322,7 @@ size_t sim_propose(struct sim *sim, size_t at)
                sim->command_bytes - 16);
     }
     sr_core_propose(node->core, proposal);
-    sr_core_turn_end(node->core);
+    sr_core_step(node->core);
     return number;
 }
 
@@ -338,7 +338,7 @@ size_t sim_read(struct sim *sim, size_t at)
     read->origin = (uint64_t)1 << 32;
     read->sequence = number;
     sr_core_read(sim->nodes[at].core, read);
-    sr_core_turn_end(sim->nodes[at].core);
+    sr_core_step(sim->nodes[at].core);
     return number;
 }
 

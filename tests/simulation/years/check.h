@@ -85,7 +85,7 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
     struct restored restored = {0};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
-    int status = sr_plan_make(target, wish, &plan, &err);
+    int status = sr_plan_create(target, wish, &plan, &err);
     if (status == SR_OK) {
         status = restore(&years->place, plan, ring, &restored, &err);
     }

@@ -107,7 +107,7 @@ static void compact_some(struct years *years)
     world_record_free(record);
     (void)apply(fixture, compact(revision - (int64_t)chance(years, 3)));
     sr_arena_reset(&commands_arena);
-    fixture_settle(fixture);
+    fixture_finish_compaction(fixture);
 }
 
 static void note_clocks(struct years *years)

@@ -51,22 +51,22 @@ static void a_turn_wakes_at_its_end_and_delays_nobody_else(void **state)
     struct sr_mailbox box;
     struct sr_msg mail[2];
     sr_mailbox_init(&box, 2, count_wakes, &wakes);
-    sr_mailbox_work_in_turns(true);
-    sr_mailbox_post_in_turn(&box, &mail[0]);
-    sr_mailbox_post_in_turn(&box, &mail[1]);
+    sr_mailbox_defer_wakeups(true);
+    sr_mailbox_post_deferred(&box, &mail[0]);
+    sr_mailbox_post_deferred(&box, &mail[1]);
     assert_int_equal(wakes, 0);
-    sr_mailbox_end_turn();
+    sr_mailbox_flush_wakeups();
     assert_int_equal(wakes, 1);
     assert_ptr_equal(sr_mailbox_take(&box)->next, &mail[1]);
 
-    sr_mailbox_post_in_turn(&box, &mail[0]);
+    sr_mailbox_post_deferred(&box, &mail[0]);
     sr_mailbox_post_always(&box, &mail[1]);
     assert_int_equal(wakes, 2);
     assert_non_null(sr_mailbox_take(&box));
-    sr_mailbox_work_in_turns(false);
+    sr_mailbox_defer_wakeups(false);
     assert_int_equal(wakes, 2); /* nothing is left to wake for */
 
-    sr_mailbox_post_in_turn(&box, &mail[0]);
+    sr_mailbox_post_deferred(&box, &mail[0]);
     assert_int_equal(wakes, 3);
     assert_non_null(sr_mailbox_take(&box));
     sr_mailbox_close(&box);
@@ -79,18 +79,18 @@ static void who_awaits_several_sleeps_until_they_are_there(void **state)
     struct sr_mailbox box;
     struct sr_msg mail[2];
     sr_mailbox_init(&box, 2, count_wakes, &wakes);
-    sr_mailbox_work_in_turns(true);
-    sr_mailbox_await(&box, 2);
+    sr_mailbox_defer_wakeups(true);
+    sr_mailbox_set_wake_threshold(&box, 2);
     for (unsigned i = 0; i < 2; i++) {
-        sr_mailbox_post_in_turn(&box, &mail[i]);
-        sr_mailbox_end_turn();
+        sr_mailbox_post_deferred(&box, &mail[i]);
+        sr_mailbox_flush_wakeups();
         assert_int_equal(wakes, i);
     }
     assert_non_null(sr_mailbox_take(&box));
-    sr_mailbox_post_in_turn(&box, &mail[0]);
-    sr_mailbox_work_in_turns(false);
+    sr_mailbox_post_deferred(&box, &mail[0]);
+    sr_mailbox_defer_wakeups(false);
     assert_int_equal(wakes, 1);
-    sr_mailbox_await(&box, 0);
+    sr_mailbox_set_wake_threshold(&box, 0);
     assert_int_equal(wakes, 2);
     assert_non_null(sr_mailbox_take(&box));
     sr_mailbox_close(&box);

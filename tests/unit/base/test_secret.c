@@ -10,7 +10,7 @@
 
 static bool is_open(uid_t owner, mode_t mode)
 {
-    return sr_secret_file_is_open(&(struct stat){.st_uid = owner, .st_mode = S_IFREG | mode});
+    return sr_secret_file_is_exposed(&(struct stat){.st_uid = owner, .st_mode = S_IFREG | mode});
 }
 
 /* Kubernetes makes them root's and lets the group of fsGroup read them. */

@@ -78,7 +78,7 @@ static int teardown(void **state)
 {
     (void)state;
     calls_left = 0;
-    return sr_copy_remove(dir, NULL);
+    return sr_tree_remove(dir, NULL);
 }
 
 static int copy(struct sr_err *err)
@@ -116,7 +116,7 @@ static void a_directory_that_cannot_be_read_is_an_error(void **state)
         assert_int_equal(status, SR_IO);
         assert_non_null(strstr(err.text, "read "));
         failures++;
-        assert_int_equal(sr_copy_remove(in_dir("to"), NULL), SR_OK);
+        assert_int_equal(sr_tree_remove(in_dir("to"), NULL), SR_OK);
     }
     assert_true(failures >= 7); /* four names in log, three in state, and both ends */
 }
@@ -149,11 +149,11 @@ static void slowly_is_by_and_by(void **state)
     struct sr_err err = {0};
     (void)state;
     make_tree();
-    assert_int_equal(sr_copy_remove_slowly(in_dir("from"), NULL, &err), SR_OK);
+    assert_int_equal(sr_tree_remove_slowly(in_dir("from"), NULL, &err), SR_OK);
     assert_int_equal(access(in_dir("from"), F_OK), -1);
     assert_in_range(size_of("shown"), 1, LARGE / 4);
     assert_int_equal(size_of("none-of-its-own"), LARGE);
-    assert_int_equal(sr_copy_remove_slowly(in_dir("from"), NULL, &err), SR_OK); /* nothing there */
+    assert_int_equal(sr_tree_remove_slowly(in_dir("from"), NULL, &err), SR_OK); /* nothing there */
 }
 
 static void slowly_until_it_is_stopped(void **state)
@@ -162,7 +162,7 @@ static void slowly_until_it_is_stopped(void **state)
     atomic_bool stop = true;
     (void)state;
     make_tree();
-    assert_int_equal(sr_copy_remove_slowly(in_dir("from"), &stop, &err), SR_OK);
+    assert_int_equal(sr_tree_remove_slowly(in_dir("from"), &stop, &err), SR_OK);
     assert_int_equal(access(in_dir("from"), F_OK), -1);
     assert_int_equal(size_of("shown"), LARGE);
 }

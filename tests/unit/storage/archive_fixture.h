@@ -113,7 +113,7 @@ static inline struct sr_buf archive_incremental(struct fixture *fixture, int64_t
                                             uint64_t time_ms, struct sr_archive_info *ret)
 {
     struct sr_archive_options options = {
-        .keys = &archive_keys, .marks = markers, .mark_count = count, .time_ms = time_ms};
+        .keys = &archive_keys, .markers = markers, .marker_count = count, .time_ms = time_ms};
     struct sr_buf buf = {0};
     struct sr_archive_sink sink = {.put = archive_put, .arg = &buf};
     struct sr_err err = {0};

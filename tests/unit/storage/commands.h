@@ -284,7 +284,7 @@ static inline Strongroom__Command *expire(int64_t id, uint64_t number, uint64_t 
 }
 
 /* @command puts under @lease. */
-static inline Strongroom__Command *under(Strongroom__Command *command, int64_t lease)
+static inline Strongroom__Command *under_lease(Strongroom__Command *command, int64_t lease)
 {
     command->put->lease = lease;
     return command;
@@ -459,7 +459,7 @@ static inline const char *pair_text(const Mvccpb__KeyValue *kv)
 /* What a client would be answered now: slices of @keys_max keys, each with a view of its own.
  * SR_API_NONE, and *@ret_response until the next answer; or the error. */
 static inline enum sr_api_error
-read_sliced(struct fixture *fixture, const Etcdserverpb__RangeRequest *request, size_t keys_max,
+read_batched(struct fixture *fixture, const Etcdserverpb__RangeRequest *request, size_t keys_max,
             Etcdserverpb__RangeResponse **ret_response, int64_t *ret_revision)
 {
     struct sr_range *range = sr_range_new(request);
@@ -486,7 +486,7 @@ read_sliced(struct fixture *fixture, const Etcdserverpb__RangeRequest *request, 
 
 /* The same of a transaction that only reads. */
 static inline enum sr_api_error
-read_txn_sliced(struct fixture *fixture, const Etcdserverpb__TxnRequest *request, size_t work_max,
+read_txn_batched(struct fixture *fixture, const Etcdserverpb__TxnRequest *request, size_t work_max,
                 Etcdserverpb__TxnResponse **ret_response, int64_t *ret_revision)
 {
     struct sr_txn_read *read = sr_txn_read_new(request);
@@ -516,7 +516,7 @@ static inline Etcdserverpb__RangeResponse *read_range(struct fixture *fixture,
 {
     Etcdserverpb__RangeResponse *response = NULL;
     int64_t revision = 0;
-    enum sr_api_error error = read_sliced(fixture, request, 1000, &response, &revision);
+    enum sr_api_error error = read_batched(fixture, request, 1000, &response, &revision);
     assert_int_equal(error, SR_API_NONE);
     assert_int_equal(revision, sr_store_revision(fixture->store));
     return response;

@@ -121,7 +121,7 @@ static inline void fixture_index(struct fixture *fixture)
 }
 
 /* Flush everything, and until there is nothing left to compact. */
-static inline void fixture_settle(struct fixture *fixture)
+static inline void fixture_finish_compaction(struct fixture *fixture)
 {
     do {
         fixture_flush(fixture);

@@ -116,7 +116,7 @@ static inline Strongroom__Command *delete_role(const char *name)
 }
 
 /* @end "": only @key; NULL: all from @key on. */
-static inline Strongroom__Command *give(const char *role, int type, const char *key,
+static inline Strongroom__Command *grant_permission(const char *role, int type, const char *key,
                                         const char *end)
 {
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_GRANT);
@@ -129,7 +129,7 @@ static inline Strongroom__Command *give(const char *role, int type, const char *
     return command;
 }
 
-static inline Strongroom__Command *withdraw(const char *role, const char *key, const char *end)
+static inline Strongroom__Command *revoke_permission(const char *role, const char *key, const char *end)
 {
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE);
     AUTH_REQUEST(command, role_revoke, etcdserverpb__auth_role_revoke_permission_request);
@@ -150,9 +150,9 @@ static inline Strongroom__Command *set_rules(uint32_t attempts_max, uint64_t loc
     return command;
 }
 
-static inline Strongroom__Command *at(uint64_t date_ms, Strongroom__Command *command)
+static inline Strongroom__Command *at(uint64_t wall_ms, Strongroom__Command *command)
 {
-    command->wall_ms = date_ms;
+    command->wall_ms = wall_ms;
     return command;
 }
 
@@ -183,15 +183,15 @@ static inline Strongroom__Command *unlock_user(const char *user)
     return command;
 }
 
-/* Session @id was used at @date_ms. */
-static inline Strongroom__Command *use_session(uint64_t id, uint64_t date_ms)
+/* Session @id was used at @wall_ms. */
+static inline Strongroom__Command *use_session(uint64_t id, uint64_t wall_ms)
 {
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_USES);
     AUTH_REQUEST(command, uses, strongroom__session_uses);
     Strongroom__SessionUse *use = commands_alloc(sizeof(*use));
     strongroom__session_use__init(use);
     use->id = id;
-    use->used_ms = date_ms;
+    use->used_ms = wall_ms;
     command->auth->uses->use = commands_alloc(sizeof(Strongroom__SessionUse *));
     command->auth->uses->use[0] = use;
     command->auth->uses->n_use = 1;

@@ -81,7 +81,7 @@ static void resume(struct sr_call *call)
 static const struct sr_call_operations operations = {.reply = reply,
                                                      .reject = refuse,
                                                      .read = read_large,
-                                                     .gather = gather,
+                                                     .reserve = gather,
                                                      .send = send_message,
                                                      .end = end,
                                                      .resume = resume,
@@ -217,23 +217,23 @@ static int open_world(void **state, uint64_t disk_reserve_bytes)
                                                  .applied_index = 9}};
     sr_mailbox_init(&world->mailbox, 16, on_wake, world);
     world->origin = sr_origins_add(&world->origins, &world->mailbox);
-    world->context = (struct sr_service_context){.cluster_id = CLUSTER_ID,
+    world->env = (struct sr_api_env){.cluster_id = CLUSTER_ID,
                                                  .member_id = MEMBER_ID,
                                                  .members = members,
                                                  .member_count = 2,
                                                  .store = world->store,
                                                  .request_timeout_ms = TIMEOUT_MS,
-                                                 .zones_min = 1,
+                                                 .zone_failure_tolerance = 1,
                                                  .watch_metrics = &world->watch_metrics,
-                                                 .watch_progress_ms = 10 * 60 * 1000,
+                                                 .watch_progress_interval_ms = 10 * 60 * 1000,
                                                  .progress = progress,
                                                  .feature_level = feature_level,
                                                  .passwords = sr_passwords_new(&world->origins),
                                                  .login_rules = STRONGROOM__LOGIN_POLICY__INIT};
-    world->context.login_rules.token_idle_timeout_ms = 900000;
-    world->context.login_rules.token_max_age_ms = 86400000;
-    world->service = sr_service_new(&world->context, world->origin, &world->mailbox);
-    world->handler = sr_service_handler(world->service);
+    world->env.login_rules.token_idle_timeout_ms = 900000;
+    world->env.login_rules.token_max_age_ms = 86400000;
+    world->api = sr_api_new(&world->env, world->origin, &world->mailbox);
+    world->handler = sr_api_handler(world->api);
     *state = world;
     return 0;
 }
@@ -279,9 +279,9 @@ static void free_asked(void)
 int world_close(void **state)
 {
     struct world *world = *state;
-    sr_passwords_free(world->context.passwords);
+    sr_passwords_free(world->env.passwords);
     turns(world); /* as rpc does: the last mail is delivered, to whom it may concern */
-    sr_service_free(world->service);
+    sr_api_free(world->api);
     sr_mailbox_close(&world->mailbox);
     free_asked();
     sr_store_close(world->store);

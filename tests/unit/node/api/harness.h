@@ -68,9 +68,9 @@ struct world {
     atomic_uint wakes;
     struct sr_origins origins;
     uint64_t origin;
-    struct sr_service_context context;
+    struct sr_api_env env;
     struct sr_watch_metrics watch_metrics;
-    struct sr_service *service;
+    struct sr_api *api;
     struct sr_rpc_handler handler;
 };
 

@@ -269,13 +269,13 @@ static void tokens_end(void **state)
     configure(world);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     succeeds(put_as(world, token, "a"));
-    world->context.login_rules.token_idle_timeout_ms = 20;
+    world->env.login_rules.token_idle_timeout_ms = 20;
     (void)sr_clock_sleep(50, NULL);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
-    world->context.login_rules.token_idle_timeout_ms = 900000;
+    world->env.login_rules.token_idle_timeout_ms = 900000;
     succeeds(put_as(world, token, "a"));
-    world->context.login_rules.token_max_age_ms = 20;
+    world->env.login_rules.token_max_age_ms = 20;
     (void)sr_clock_sleep(50, NULL);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
 }
@@ -284,7 +284,7 @@ static uint64_t used_ms(struct world *world)
 {
     size_t count = 0;
     struct sr_access *access = sr_access_new();
-    (void)sr_access_catch_up(access, world->store);
+    (void)sr_access_refresh(access, world->store);
     const struct sr_user_session *sessions = sr_access_sessions(access, &count);
     assert_int_equal(count, 1);
     uint64_t date_ms = sessions[0].record->used_ms;
@@ -302,7 +302,7 @@ static void uses_are_told_to_the_others(void **state)
     uint64_t before_ms = used_ms(world);
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
     assert_null(consensus.proposals);
-    world->context.login_rules.token_idle_timeout_ms = 400;
+    world->env.login_rules.token_idle_timeout_ms = 400;
     (void)sr_clock_sleep(150, NULL);
     succeeds(get_as(world, token, "a"));
     world->handler.on_tick(world->handler.arg, 2000 * SECOND_NS);
@@ -315,8 +315,8 @@ static void uses_are_told_to_the_others(void **state)
 /* Three wrong passwords lock anna out. */
 static void configure_lockout(struct world *world)
 {
-    world->context.login_rules.max_login_attempts = 3;
-    world->context.login_rules.lockout_duration_ms = 3600000;
+    world->env.login_rules.max_login_attempts = 3;
+    world->env.login_rules.lockout_duration_ms = 3600000;
     configure(world);
     consensus.info.is_leader = true;
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS); /* the leader's rules count */
@@ -377,7 +377,7 @@ static void await_answer(struct world *world, const struct test_call *test)
 static bool is_locked(struct world *world)
 {
     struct sr_access *access = sr_access_new();
-    (void)sr_access_catch_up(access, world->store);
+    (void)sr_access_refresh(access, world->store);
     bool locked = sr_access_is_locked(access, "anna", sr_clock_wall_ms());
     sr_access_free(access);
     return locked;
@@ -493,8 +493,8 @@ static void administrators_change_the_cluster_but_no_users(void **state)
     configure(world);
     expect_error(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base),
                  SR_API_USER_EMPTY);
-    world->context.administrators = administrators;
-    world->context.administrator_count = 1;
+    world->env.administrators = administrators;
+    world->env.administrator_count = 1;
     succeeds(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base));
     expect_error(add_user(world, "", "mine", "mine"), SR_API_USER_EMPTY);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
@@ -517,8 +517,8 @@ static void hashes_need_permission_to_read_everything(void **state)
     const ProtobufCMessage *requests[] = {&future.base, &empty.base};
     future.revision = 1000;
     configure(world);
-    world->context.administrators = administrators;
-    world->context.administrator_count = 1;
+    world->env.administrators = administrators;
+    world->env.administrator_count = 1;
     const char *anna = token_of(log_in(world, "anna", "anna"));
     for (size_t i = 0; i < 2; i++) {
         expect_error(call_as(world, "", paths[i], requests[i]), SR_API_USER_EMPTY);
@@ -640,7 +640,7 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     struct world *world = *state;
     Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
     succeeds(add_user(world, "", "root", "root")); /* without the role root */
-    world->context.login_rules.required = true;
+    world->env.login_rules.required = true;
     expect_error(put_as(world, "", "a"), SR_API_AUTH_PENDING);
     expect_error(get_as(world, "", "a"), SR_API_AUTH_PENDING);
     struct test_call *watch = watch_as(world, "", "a", "c");
@@ -651,10 +651,10 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     expect_error(log_in(world, "root", "root"), SR_API_AUTH_PENDING);
 
     consensus.info.is_leader = true;
-    world->context.audit.enabled = true; /* configured, but not begun */
+    world->env.audit.enabled = true; /* configured, but not begun */
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
     assert_null(consensus.proposals);
-    world->context.audit.enabled = false;
+    world->env.audit.enabled = false;
     world->handler.on_tick(world->handler.arg, 1002 * SECOND_NS);
     commit(world);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
@@ -662,7 +662,7 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     succeeds(put_as(world, root, "a"));
     expect_error(call_as(world, root, AUTH "AuthDisable", &disable.base), SR_API_AUTH_REQUIRED);
 
-    world->context.login_rules.required = false;
+    world->env.login_rules.required = false;
     world->handler.on_tick(world->handler.arg, 1004 * SECOND_NS);
     commit(world);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
@@ -797,7 +797,7 @@ static void tick(struct world *world)
 
 static void expire_tokens(struct world *world)
 {
-    world->context.login_rules.token_max_age_ms = 1;
+    world->env.login_rules.token_max_age_ms = 1;
     (void)sr_clock_sleep(5, NULL);
 }
 
@@ -950,8 +950,8 @@ static void an_observer_ends_when_its_token_expires(void **state)
 static void passwords_follow_the_rules(void **state)
 {
     struct world *world = *state;
-    world->context.login_rules.password_min_length = 10;
-    world->context.login_rules.password_min_classes = 3;
+    world->env.login_rules.password_min_length = 10;
+    world->env.login_rules.password_min_classes = 3;
     expect_status(add_user(world, "", "root", "Ab1"), SR_GRPC_INVALID_ARGUMENT,
                   "strongroom: the password needs at least 10 characters");
     expect_status(add_user(world, "", "root", "abcdefghijk"), SR_GRPC_INVALID_ARGUMENT,

@@ -157,8 +157,8 @@ static uint64_t added(struct world *world, const char *url, bool learner)
 static void members_cannot_be_changed_before_there_is_a_record(void **state)
 {
     struct world *world = *state;
-    expect_error(member_remove(world, 5), SR_API_CLUSTER_UNKNOWN);
-    expect_error(member_add(world, "https://d:1", false), SR_API_CLUSTER_UNKNOWN);
+    expect_error(member_remove(world, 5), SR_API_MEMBERSHIP_UNKNOWN);
+    expect_error(member_add(world, "https://d:1", false), SR_API_MEMBERSHIP_UNKNOWN);
     consensus.feature_level = 1;
     expect_error(member_remove(world, 5), SR_API_CLUSTER_LEVEL);
     consensus.feature_level = 0; /* somebody has not been seen */
@@ -408,10 +408,10 @@ static void it_is_not_tried_for_ever(void **state)
     unsigned tries = 0;
     while (!test->answered) {
         assert_true(++tries < 20);
-        refuse_proposals(world, SR_API_CLUSTER_CHANGED);
+        refuse_proposals(world, SR_API_MEMBERSHIP_CHANGED);
         turns(world);
     }
-    expect_error(test, SR_API_CLUSTER_CHANGED);
+    expect_error(test, SR_API_MEMBERSHIP_CHANGED);
     assert_int_equal(tries, 6);
 }
 
@@ -456,15 +456,15 @@ static void a_member_has_to_answer_at_its_new_address(void **state)
 {
     struct world *world = *state;
     found_cluster(world);
-    world->context.probes = (struct sr_probes *)world; /* that there are some */
+    world->env.probes = (struct sr_probes *)world; /* that there are some */
     size_t before = consensus.proposal_count;
     struct test_call *test = member_update(world, 5, "https://new.example:2380");
     assert_int_equal(consensus.probed, 5);
     assert_int_equal(consensus.proposal_count, before);
-    sr_origins_post_result(&world->origins, world->origin, consensus.probed_as, SR_API_MEMBER_NOT_THERE,
+    sr_origins_post_result(&world->origins, world->origin, consensus.probed_as, SR_API_MEMBER_UNREACHABLE,
                       0);
     turns(world);
-    expect_error(test, SR_API_MEMBER_NOT_THERE);
+    expect_error(test, SR_API_MEMBER_UNREACHABLE);
 
     test = member_update(world, 5, "https://new.example:2380");
     sr_origins_post_result(&world->origins, world->origin, consensus.probed_as, SR_API_NONE, 0);
@@ -524,7 +524,7 @@ static size_t alarms_in(struct test_call *test, uint64_t member)
 static void alarms_are_set_and_cleared(void **state)
 {
     struct world *world = *state;
-    expect_error(alarm_call(world, ACTIVATE, 5, CORRUPT), SR_API_CLUSTER_UNKNOWN);
+    expect_error(alarm_call(world, ACTIVATE, 5, CORRUPT), SR_API_MEMBERSHIP_UNKNOWN);
     found_cluster(world);
     struct test_call *test = alarm_call(world, ACTIVATE, 5, CORRUPT);
     settle(world);

@@ -152,7 +152,7 @@ static void clients_hear_how_long_a_lease_lives(void **state)
 static void many_keys_are_listed(void **state)
 {
     struct world *world = *state;
-    enum { KEYS = 3 * SR_READ_SLICE_KEYS + 10 };
+    enum { KEYS = 3 * SR_READ_BATCH_KEYS + 10 };
     consensus.now_ms = 1;
     grant(world, 7, 60);
     for (int i = 0; i < KEYS; i++) {

@@ -252,7 +252,7 @@ static void defragment_waits_for_its_result(void **state)
 {
     static struct sr_defragment_queue queue = {.mutex = PTHREAD_MUTEX_INITIALIZER};
     struct world *world = *state;
-    world->context.defragment = &queue;
+    world->env.defragment = &queue;
     struct test_call *first = call_raw(world, "/etcdserverpb.Maintenance/Defragment", "", 0);
     uint64_t number = sr_defragment_pending(&queue);
     struct test_call *second = call_raw(world, "/etcdserverpb.Maintenance/Defragment", "", 0);

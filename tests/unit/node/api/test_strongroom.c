@@ -168,7 +168,7 @@ static void progress_is_told(void **state)
 static struct test_call *drain(struct world *world, uint64_t member_id, bool force)
 {
     Strongroom__V1__DrainRequest request = STRONGROOM__V1__DRAIN_REQUEST__INIT;
-    world->context.request_stop = count_stop;
+    world->env.request_stop = count_stop;
     stops = 0;
     request.member_id = member_id;
     request.force = force;

@@ -476,7 +476,7 @@ static void who_does_not_read_misses_nothing(void **state)
     expect(quick, "0 2: a=2");
     expect(quick, "0 3: a=3");
     expect(quick, "0 4: a=4");
-    assert_int_equal(sr_gauge_read(&world->watch_metrics.behind), 1);
+    assert_int_equal(sr_gauge_read(&world->watch_metrics.slow), 1);
     slow->takes_nothing = false;
     tick(world, 2 * SECOND_NS);
     expect(slow, "0 4: a=2 a=3 a=4");
@@ -485,7 +485,7 @@ static void who_does_not_read_misses_nothing(void **state)
     expect(slow, "1 created 4");
     put(world, "a", "5");
     expect(slow, "0 5: a=5");
-    assert_int_equal(sr_gauge_read(&world->watch_metrics.behind), 0);
+    assert_int_equal(sr_gauge_read(&world->watch_metrics.slow), 0);
     call_cancel(world, slow);
     call_cancel(world, quick);
 }

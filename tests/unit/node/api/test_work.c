@@ -101,7 +101,7 @@ static void deleted_keys_do_not_disable_an_ordinary_transaction(void **state)
     Etcdserverpb__DeleteRangeRequest all = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     all.key = bytes("key");
     all.range_end = bytes("l");
-    put_many(world, "key", SR_TXN_WORK_MAX / SR_TXN_FREE_PASSES_MAX + 1);
+    put_many(world, "key", SR_TXN_COST_MAX / SR_TXN_FREE_PASSES_MAX + 1);
     struct test_call *test = call(world, "/etcdserverpb.KV/DeleteRange", &all.base);
     commit(world);
     turns(world);
@@ -141,7 +141,7 @@ static void a_transaction_says_what_it_may_cost_once_all_members_know(void **sta
         Strongroom__Command *command =
             strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
         assert_int_equal(command->txn_max_cost,
-                         level < SR_FEATURE_LEVEL_TRUST ? 0 : SR_TXN_WORK_MAX);
+                         level < SR_FEATURE_LEVEL_TRUST ? 0 : SR_TXN_COST_MAX);
         strongroom__command__free_unpacked(command, NULL);
         sr_proposal_free(proposal);
         call_cancel(world, test);

@@ -115,10 +115,10 @@ static void test_now_does_not_wait_for_the_schedule(void **state)
     (void)state;
     world_run(world, MINUTE, SECOND);
     assert_int_equal(entries(world), 1);
-    atomic_store(&world->members[0].full.wanted, true); /* of the leader */
+    atomic_store(&world->members[0].full.requested, true); /* of the leader */
     world_run(world, 2 * SECOND, SECOND);
     assert_int_equal(entries(world), 2);
-    assert_false(atomic_load(&world->members[0].full.wanted));
+    assert_false(atomic_load(&world->members[0].full.requested));
     world_run(world, MINUTE, SECOND);
     assert_int_equal(entries(world), 2);
     world_close(world);
@@ -146,7 +146,7 @@ static void test_who_has_lost_its_claim_takes_back_what_it_put(void **state)
     Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->entry[0]->sequence, 2);
     assert_int_equal(record->entry[0]->member_id, 3);
-    assert_int_equal(sr_counter_read(&world->members[2].full.metrics.took_over), 1);
+    assert_int_equal(sr_counter_read(&world->members[2].full.metrics.takeovers), 1);
     world_record_free(record);
     world_close(world);
 }
@@ -283,7 +283,7 @@ static void test_changes_that_were_compacted_begin_anew(void **state)
     }
     applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
     put_some(world, 5);
-    fixture_settle(&world->fixture);
+    fixture_finish_compaction(&world->fixture);
     world->leader = 1;
     world_run(world, 10 * MINUTE, SECOND);
     put_some(world, 5);

@@ -126,7 +126,7 @@ static bool complete_and_be_succeeded(struct member *member,
     apply_kept(world);
     member->dead = true;
     world->members[2].dead = false;
-    world->members[2].full.wanted = true;
+    world->members[2].full.requested = true;
     for (unsigned i = 0; i < 6; i++) {
         put_some(world, 2);
         world_run(world, 15 * SECOND, SECOND);

@@ -42,7 +42,7 @@ static void back_up_and_prune(struct world *world)
     world->sequence++;
     world->kept[world->count++] = (struct sr_retained){.sequence = world->sequence,
                                                        .revision = (int64_t)world->sequence,
-                                                       .begun_ms = world->now_ms,
+                                                       .started_ms = world->now_ms,
                                                        .tested = true};
     (void)sr_retention_decide(&world->config, world->kept, world->count, world->now_ms);
     for (size_t i = 0; i < world->count; i++) {
@@ -66,7 +66,7 @@ static uint64_t last_expiry(const struct world *world, uint64_t sequence)
         entries[i] = (Strongroom__BackupEntry){.target = name,
                                                 .sequence = world->kept[i].sequence,
                                                 .index = world->kept[i].sequence,
-                                                .started_ms = world->kept[i].begun_ms,
+                                                .started_ms = world->kept[i].started_ms,
                                                 .test_passed = true};
         list[i] = &entries[i];
     }

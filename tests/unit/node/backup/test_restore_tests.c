@@ -91,7 +91,7 @@ static struct drills *begin(unsigned number)
                 .monotonic_ns = drills_monotonic_ns,
                 .rank = drills_rank,
                 .is_member = world_is_member,
-                .level = world_level,
+                .feature_level = world_level,
                 .change = drills_change,
                 .arg = drills},
     };
@@ -160,7 +160,7 @@ static enum result result_of(struct drills *drills, const char *reason)
 
 static void ship_another(struct drills *drills)
 {
-    atomic_store(&drills->member->full.wanted, true);
+    atomic_store(&drills->member->full.requested, true);
     world_run(drills->world, 5 * SECOND, SECOND);
 }
 

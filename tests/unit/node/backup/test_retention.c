@@ -30,7 +30,7 @@ static void fill(struct sr_retained *list, size_t count, uint64_t apart_ms)
         list[i] = (struct sr_retained){
             .sequence = i + 1,
             .revision = (int64_t)i * 10 + 10,
-            .begun_ms = NOW - HOUR - (count - 1 - i) * apart_ms,
+            .started_ms = NOW - HOUR - (count - 1 - i) * apart_ms,
         };
     }
 }
@@ -66,8 +66,8 @@ static void test_one_of_each_day(void **state)
     (void)sr_retention_decide(&config, list, 50, NOW);
     assert_int_equal(kept(list, 50), 4);
     for (size_t i = 0; i < 50; i++) { /* the last one of its day */
-        bool last_of_day = i == 49 || list[i].begun_ms / DAY != list[i + 1].begun_ms / DAY;
-        assert_int_equal(list[i].keep, last_of_day && list[i].begun_ms / DAY >= NOW / DAY - 4);
+        bool last_of_day = i == 49 || list[i].started_ms / DAY != list[i + 1].started_ms / DAY;
+        assert_int_equal(list[i].keep, last_of_day && list[i].started_ms / DAY >= NOW / DAY - 4);
     }
 }
 
@@ -122,7 +122,7 @@ static void test_locked_ones_do_not_fill_the_catalogue(void **state)
     config.targets_count = 4;
     fill(list, SR_BACKUP_ENTRIES_MAX, DAY / 5);
     for (size_t i = 0; i < SR_BACKUP_ENTRIES_MAX; i++) {
-        list[i].locked_until_ms = list[i].begun_ms + 365 * DAY;
+        list[i].locked_until_ms = list[i].started_ms + 365 * DAY;
     }
     list[0].tested = true;
     (void)sr_retention_decide(&config, list, SR_BACKUP_ENTRIES_MAX, NOW);
@@ -146,7 +146,7 @@ static void test_two_years_of_five_a_day(void **state)
     for (size_t i = 0; i < 5 * 731; i++) {
         uint64_t now_ms = NOW + i * (DAY / 5);
         assert_true(count < 64);
-        list[count++] = (struct sr_retained){.sequence = i + 1, .begun_ms = now_ms};
+        list[count++] = (struct sr_retained){.sequence = i + 1, .started_ms = now_ms};
         (void)sr_retention_decide(&config, list, count, now_ms);
         size_t left = 0;
         for (size_t k = 0; k < count; k++) {
@@ -158,7 +158,7 @@ static void test_two_years_of_five_a_day(void **state)
         most = left > most ? left : most;
     }
     assert_in_range(most, 30, 10 + 14 + 12 + 10);
-    assert_true(list[0].begun_ms < NOW + 366 * DAY); /* of the first year */
+    assert_true(list[0].started_ms < NOW + 366 * DAY); /* of the first year */
     assert_int_equal(list[count - 1].sequence, 5 * 731);
 }
 
@@ -217,7 +217,7 @@ static void test_clocks_that_differ_cost_no_days(void **state)
     for (size_t i = 0; i < 5 * 40; i++) {
         uint64_t now_ms = NOW + i * (DAY / 5);
         list[count++] = (struct sr_retained){
-            .sequence = i + 1, .revision = 1, .begun_ms = now_ms + (i % 2 == 0 ? 0 : DAY)};
+            .sequence = i + 1, .revision = 1, .started_ms = now_ms + (i % 2 == 0 ? 0 : DAY)};
         (void)sr_retention_decide(&config, list, count, now_ms);
         count = drop(list, count);
     }
@@ -233,8 +233,8 @@ static void test_a_date_that_cannot_be_is_passed_over(void **state)
     struct sr_retained list[20];
     (void)state;
     fill(list, 20, DAY);
-    list[10].begun_ms = DAY;
-    list[15].begun_ms = UINT64_C(376000) * DAY;
+    list[10].started_ms = DAY;
+    list[15].started_ms = UINT64_C(376000) * DAY;
     (void)sr_retention_decide(&config, list, 20, NOW);
     assert_in_range(kept(list, 20), 18, 20);
     for (size_t i = 1; i < 20; i++) {
@@ -251,8 +251,8 @@ static void test_backups_dated_after_today_displace_none(void **state)
     (void)state;
     fill(right, 800, DAY);
     memcpy(list, right, sizeof(right));
-    list[800] = (struct sr_retained){.sequence = 801, .begun_ms = NOW + 2557 * DAY};
-    list[801] = (struct sr_retained){.sequence = 802, .begun_ms = NOW + 2558 * DAY};
+    list[800] = (struct sr_retained){.sequence = 801, .started_ms = NOW + 2557 * DAY};
+    list[801] = (struct sr_retained){.sequence = 802, .started_ms = NOW + 2558 * DAY};
     (void)sr_retention_decide(&config, right, 800, NOW);
     (void)sr_retention_decide(&config, list, 802, NOW);
     for (size_t i = 0; i < 800; i++) {
@@ -277,7 +277,7 @@ static void test_changes_have_something_to_be_put_on(void **state)
             assert_true(count < 128);
             list[count++] = (struct sr_retained){.sequence = i + 1,
                                                  .revision = (int64_t)i + 1,
-                                                 .begun_ms = now_ms,
+                                                 .started_ms = now_ms,
                                                  .tested = i % 3 == 0,
                                                  .failed = i % 7 == 1};
             (void)sr_retention_decide(&config, list, count, now_ms);
@@ -289,7 +289,7 @@ static void test_changes_have_something_to_be_put_on(void **state)
                 base++;
                 assert_true(base < count);
             }
-            uint64_t reach_ms = now_ms - list[base].begun_ms;
+            uint64_t reach_ms = now_ms - list[base].started_ms;
             assert_true(i < 70 ? list[base].sequence == 1 : reach_ms >= 35 * DAY);
             assert_true(reach_ms <= 75 * DAY);
         }

@@ -93,7 +93,7 @@ static void start(struct threads *threads)
                 .monotonic_ns = monotonic_ns,
                 .rank = rank,
                 .is_member = is_member,
-                .level = level,
+                .feature_level = level,
                 .change = change,
                 .arg = threads},
     };

@@ -177,13 +177,13 @@ static inline void world_start(struct world *world, unsigned number)
                                           .monotonic_ns = world_monotonic_ns,
                                           .rank = world_rank,
                                           .is_member = world_is_member,
-                                          .level = world_level,
+                                          .feature_level = world_level,
                                           .change = world_change,
                                           .arg = member};
     context->recovery[0] = world->recovery->public_half;
     context->recovery_count = 1;
-    fixture_ok(sr_recovery_keys_id(context->recovery, 1, context->keys, &err), &err);
-    context->marks = sr_marks_new();
+    fixture_ok(sr_recovery_keys_id(context->recovery, 1, context->recovery_keys_id, &err), &err);
+    context->samples = sr_time_samples_new();
     sr_schedule_init(&context->schedule, &world->config, FIXTURE_CLUSTER);
     fixture_ok(sr_backup_job_open(&member->full, context, &world->target, SR_ARCHIVE_FULL, &err),
                &err);
@@ -198,8 +198,8 @@ static inline void world_stop(struct world *world, unsigned number)
     struct member *member = &world->members[number - 1];
     sr_backup_job_close(&member->full);
     sr_backup_job_close(&member->changes);
-    sr_marks_free(member->context.marks);
-    member->context.marks = NULL;
+    sr_time_samples_free(member->context.samples);
+    member->context.samples = NULL;
     member->dead = true;
 }
 
@@ -243,7 +243,7 @@ static inline struct world *world_open(uint64_t every_ms)
     world->level = SR_FEATURE_LEVEL;
     world->leader = 1;
     world->now_ms = MIDNIGHT;
-    fixture_ok(sr_recovery_draw(&world->recovery, &err), &err);
+    fixture_ok(sr_recovery_generate(&world->recovery, &err), &err);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupInit init = STRONGROOM__BACKUP_INIT__INIT;
     uint8_t secret[SR_BACKUP_SECRET_BYTES];
@@ -308,7 +308,7 @@ static inline void world_run(struct world *world, uint64_t span_ms, uint64_t ste
         for (unsigned i = 0; i < 3; i++) {
             struct member *member = &world->members[i];
             if (!member->dead) {
-                sr_marks_note(member->context.marks, sr_store_revision(world->fixture.store),
+                sr_time_samples_add(member->context.samples, sr_store_revision(world->fixture.store),
                               world_wall_ms(member));
                 sr_backup_job_renew(&member->full);
                 sr_backup_job_renew(&member->changes);

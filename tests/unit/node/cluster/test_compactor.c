@@ -20,7 +20,7 @@ static void run_for(struct run *run, uint64_t ms, bool leads)
         struct sr_compactor_input input = {.revision = run->revision,
                                            .compacted = run->compacted,
                                            .expired = run->revision -
-                                                      (int64_t)(run->compactor.keep_ms / 1000)};
+                                                      (int64_t)(run->compactor.retention_ms / 1000)};
         int64_t target = sr_compactor_tick(&run->compactor, run->now_ms + 1, leads, input);
         run->revision++;
         if (target != 0) {
@@ -41,7 +41,7 @@ static void off_without_a_limit(void **state)
 
 static void what_is_older_than_the_time_goes(void **state)
 {
-    struct run run = {.compactor = {.keep_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
+    struct run run = {.compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
     (void)state;
     run_for(&run, 10 * MINUTE_MS, true);
     assert_int_equal(run.compactions, 0);
@@ -55,7 +55,7 @@ static void what_is_older_than_the_time_goes(void **state)
 static void a_long_time_is_compacted_each_hour(void **state)
 {
     struct run run = {
-        .compactor = {.keep_ms = 24 * 60 * MINUTE_MS}, .revision = 1, .compacted = -1};
+        .compactor = {.retention_ms = 24 * 60 * MINUTE_MS}, .revision = 1, .compacted = -1};
     (void)state;
     run_for(&run, 24 * 60 * MINUTE_MS, true);
     assert_int_equal(run.compactions, 0);
@@ -66,7 +66,7 @@ static void a_long_time_is_compacted_each_hour(void **state)
 
 static void all_but_some_revisions_go(void **state)
 {
-    struct run run = {.compactor = {.keep_revisions = 1000}, .revision = 1, .compacted = -1};
+    struct run run = {.compactor = {.retention_revisions = 1000}, .revision = 1, .compacted = -1};
     (void)state;
     run_for(&run, 16 * MINUTE_MS, true);
     assert_int_equal(run.compactions, 0); /* there are not so many */
@@ -77,7 +77,7 @@ static void all_but_some_revisions_go(void **state)
 
 static void only_the_leader_compacts_and_a_new_one_knows_what_was(void **state)
 {
-    struct run run = {.compactor = {.keep_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
+    struct run run = {.compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
     (void)state;
     run_for(&run, 60 * MINUTE_MS, false);
     assert_int_equal(run.compactions, 0);
@@ -88,7 +88,7 @@ static void only_the_leader_compacts_and_a_new_one_knows_what_was(void **state)
 
 static void nothing_new_needs_no_compaction(void **state)
 {
-    struct sr_compactor compactor = {.keep_ms = MINUTE_MS};
+    struct sr_compactor compactor = {.retention_ms = MINUTE_MS};
     unsigned compactions = 0;
     (void)state;
     for (uint64_t now_ms = 1; now_ms < 60 * MINUTE_MS; now_ms += 1000) {
@@ -103,7 +103,7 @@ static void samples_are_due_each_minute_or_each_tenth_of_the_retention(void **st
     static const uint64_t cases[][2] = {{0, 10}, {MINUTE_MS, 100}, {1000 * MINUTE_MS, 10}};
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct sr_compactor compactor = {.keep_ms = cases[i][0]};
+        struct sr_compactor compactor = {.retention_ms = cases[i][0]};
         unsigned samples = 0;
         for (uint64_t now_ms = 1; now_ms <= 10 * MINUTE_MS + 1; now_ms += 1000) {
             samples += sr_compactor_sample_is_due(&compactor, now_ms);

@@ -20,7 +20,7 @@ static struct world {
     unsigned levels[2]; /* of 5 and 6 */
     struct sr_member_progress progress[3];
     size_t progress_count;
-    struct sr_replica_report reports[SR_MEMBERS_MAX];
+    struct sr_hash_report reports[SR_MEMBERS_MAX];
     size_t report_count;
     struct sr_store_check reported;
     size_t changes;
@@ -128,7 +128,7 @@ static void report(void *arg, const struct sr_store_check *check)
     world.reported = *check;
 }
 
-static size_t reports(void *arg, struct sr_replica_report out[SR_MEMBERS_MAX])
+static size_t reports(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX])
 {
     (void)arg;
     memcpy(out, world.reports, sizeof(world.reports));
@@ -158,13 +158,13 @@ static void new_controller(unsigned feature_level)
         .feature_level = feature_level,
         .incarnation = 99,
         .backup = world.offsite,
-        .keep_history_revisions = world.keep_history_revisions,
+        .history_retention_revisions = world.keep_history_revisions,
         .check_interval_ms = 60000,
         .preferred_zones = preferred,
         .preferred_zone_count = 1,
         .env = {.now_ms = now_ms,
-                .leads = leads,
-                .level_of = level_of,
+                .is_leader = leads,
+                .feature_level_of = level_of,
                 .incarnation_of = incarnation_of,
                 .progress = progress,
                 .change = change_it,
@@ -460,8 +460,8 @@ static void what_a_node_is_gets_published(void **state)
 
 static void tell(uint64_t member_id, const struct sr_store_check *check, uint8_t flip)
 {
-    struct sr_replica_report *one = &world.reports[world.report_count++];
-    *one = (struct sr_replica_report){
+    struct sr_hash_report *one = &world.reports[world.report_count++];
+    *one = (struct sr_hash_report){
         .member = member_id, .index = check->index, .revision = check->revision};
     memcpy(one->hash, check->hash, sizeof(one->hash));
     one->hash[0] ^= flip;
@@ -489,7 +489,7 @@ static void equal_replicas_are_counted(void **state)
     size_t changes = world.changes;
     rounds(1);
     assert_int_equal(counts().checks, 1);
-    assert_int_equal(counts().odd, 0);
+    assert_int_equal(counts().diverged, 0);
     assert_int_equal(world.changes, changes);
     assert_membership(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
     rounds(120); /* and again */
@@ -512,10 +512,10 @@ static void the_odd_one_is_quarantined(void **state)
     begin_check();
     tell(5, &world.reported, 1);
     rounds(1);
-    assert_int_equal(counts().odd, 0); /* who is it? */
+    assert_int_equal(counts().diverged, 0); /* who is it? */
     tell(6, &world.reported, 0);
     rounds(1);
-    assert_int_equal(counts().odd, 1);
+    assert_int_equal(counts().diverged, 1);
     char expected[128];
     snprintf(expected, sizeof(expected),
              "epoch 2: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2; alarms 5:2@%u",
@@ -529,8 +529,8 @@ static void without_a_majority_nobody_is(void **state)
     begin_check();
     tell(5, &world.reported, 1);
     rounds(30);
-    assert_int_equal(counts().unclear, 1);
-    assert_int_equal(counts().odd, 0);
+    assert_int_equal(counts().inconclusive, 1);
+    assert_int_equal(counts().diverged, 0);
     assert_membership(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
 }
 
@@ -552,7 +552,7 @@ static void followers_report_and_judge_nothing(void **state)
     tell(5, &check, 1);
     tell(6, &check, 0);
     rounds(30);
-    assert_int_equal(counts().odd, 0);
+    assert_int_equal(counts().diverged, 0);
 }
 
 /* ---- Leadership ---- */

@@ -107,16 +107,16 @@ static void offsite_changes_wait_for_the_last_member(void **state)
     renew.number = 9;
     sr_proposer_start(*state, some_consensus());
     assert_int_equal(sr_proposer_backup(*state, &change, "n1", 10000), SR_API_BACKUP_LEVEL);
-    sr_proposer_set_level(*state, 2);
+    sr_proposer_set_feature_level(*state, 2);
     assert_int_equal(sr_proposer_backup(*state, &change, "n1", 10000), SR_API_BACKUP_LEVEL);
     assert_int_equal(proposed, 0);
     assert_int_equal(remove_seven(*state, 10000), SR_API_NONE);
-    sr_proposer_set_level(*state, 3);
+    sr_proposer_set_feature_level(*state, 3);
     assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_NONE);
     assert_string_equal(last_actor, "n2");
     answer_with = SR_API_BACKUP_CLAIM_LOST;
     assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_BACKUP_CLAIM_LOST);
-    sr_proposer_set_level(*state, 0); /* a place was taken by an older one */
+    sr_proposer_set_feature_level(*state, 0); /* a place was taken by an older one */
     assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_BACKUP_LEVEL);
     assert_int_equal(proposed, 3);
 }

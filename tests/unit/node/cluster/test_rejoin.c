@@ -36,7 +36,7 @@ static int teardown(void **state)
         sr_free(join->token_file);
         sr_free(join);
     }
-    sr_rejoin_forget(&config);
+    sr_rejoin_remove(&config);
     assert_int_equal(rmdir(dir), 0);
     return 0;
 }
@@ -56,7 +56,7 @@ static void nothing_was_left(void **state)
     struct sr_err err = {0};
     (void)state;
     leave("join-token", "t"); /* interrupted before it was complete */
-    assert_int_equal(sr_rejoin_take(&config, &err), SR_OK);
+    assert_int_equal(sr_rejoin_load(&config, &err), SR_OK);
     assert_null(config.cluster.join);
 }
 
@@ -66,12 +66,12 @@ static void peers_and_token_are_taken(void **state)
     (void)state;
     leave("join-token", "t");
     leave("join-peers", "a.example:2380\n[::1]:2380\n");
-    assert_int_equal(sr_rejoin_take(&config, &err), SR_OK);
+    assert_int_equal(sr_rejoin_load(&config, &err), SR_OK);
     assert_int_equal(config.cluster.join->peers_count, 2);
     assert_string_equal(config.cluster.join->peers[0], "a.example:2380");
     assert_string_equal(config.cluster.join->peers[1], "[::1]:2380");
     assert_int_equal(access(config.cluster.join->token_file, R_OK), 0);
-    sr_rejoin_forget(&config);
+    sr_rejoin_remove(&config);
     assert_int_equal(access(config.cluster.join->token_file, R_OK), -1);
 }
 
@@ -82,7 +82,7 @@ static void anything_else_is_refused(void **state)
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         struct sr_err err = {0};
         leave("join-peers", texts[i]);
-        assert_int_equal(sr_rejoin_take(&config, &err), SR_CORRUPT);
+        assert_int_equal(sr_rejoin_load(&config, &err), SR_CORRUPT);
         assert_null(config.cluster.join);
     }
 }

@@ -151,13 +151,13 @@ bool sr_store_has_work(const struct sr_store *store)
     return false;
 }
 
-bool sr_store_wants_look_ahead(const struct sr_store *store)
+bool sr_store_wants_prefetch(const struct sr_store *store)
 {
     (void)store;
     return true;
 }
 
-void sr_store_look_ahead(struct sr_store *store, const uint8_t *data, size_t size)
+void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size)
 {
     pthread_mutex_lock(&store->mutex);
     memcpy(&store->looked_at, data, size);
@@ -362,7 +362,7 @@ static void a_failed_flush_is_told_once(void **state)
 
 static void expect(struct fixture *fixture, uint64_t index)
 {
-    sr_applier_expect(fixture->applier, index, (const uint8_t *)&index, sizeof(index));
+    sr_applier_prefetch(fixture->applier, index, (const uint8_t *)&index, sizeof(index));
 }
 
 static void an_entry_is_looked_at_only_before_it_is_applied(void **state)

@@ -156,7 +156,7 @@ static void test_feeding_survives_trouble(void **state)
         sim_reset_link(&sim, follower, leader);
     }
     sr_core_step_down(sim.nodes[leader].core);
-    sr_core_turn_end(sim.nodes[leader].core);
+    sr_core_step(sim.nodes[leader].core);
     sim_run(&sim, 1000, NULL);
     sim_crash(&sim, leader);
     finish();

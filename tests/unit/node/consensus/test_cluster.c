@@ -251,7 +251,7 @@ static void test_step_down_hands_over(void **state)
     sim.watched = leader;
     uint64_t before_ns = sim.now_ns;
     sr_core_step_down(sim.nodes[leader].core);
-    sr_core_turn_end(sim.nodes[leader].core);
+    sr_core_step(sim.nodes[leader].core);
     assert_true(sim_run(&sim, 5000, nobody_else_leads));
     /* By transfer, not because somebody noticed a silence. */
     assert_true(sim.now_ns - before_ns < 250 * 1000000u);
@@ -275,7 +275,7 @@ static void test_yield_goes_on(void **state)
     for (int i = 0; i < 20; i++) {
         sim_propose(&sim, leader);
     }
-    sr_core_turn_end(sim.nodes[leader].core);
+    sr_core_step(sim.nodes[leader].core);
     assert_true(sim_run(&sim, 5000, nobody_else_leads));
     assert_true(sim.now_ns - before_ns < 250 * 1000000u);
     assert_true(sim_run(&sim, 5000, sim_all_answered));
@@ -296,7 +296,7 @@ static void test_writes_survive_hand_over(void **state)
         sim_propose(&sim, (size_t)i % 3);
     }
     sr_core_step_down(sim.nodes[leader].core);
-    sr_core_turn_end(sim.nodes[leader].core);
+    sr_core_step(sim.nodes[leader].core);
     assert_true(sim_run(&sim, 5000, sim_all_answered));
     assert_int_equal(sim.acked, 21);
     sim_crash(&sim, leader);
@@ -322,7 +322,7 @@ static void test_move_leader(void **state)
         }
         uint64_t before_ns = sim.now_ns;
         sr_core_move_leader(sim.nodes[leader].core, sim.nodes[sim.watched].id);
-        sr_core_turn_end(sim.nodes[leader].core);
+        sr_core_step(sim.nodes[leader].core);
         assert_true(sim_run(&sim, 5000, watched_leads));
         assert_true(sim.now_ns - before_ns < 250 * 1000000u);
         assert_true(sim_run(&sim, 5000, sim_all_answered));
@@ -358,14 +358,14 @@ static void test_move_leader_elsewhere(void **state)
     size_t other = follower_of(leader);
     expect_acked(sim_propose(&sim, leader));
     sr_core_move_leader(sim.nodes[leader].core, 999999);
-    sr_core_turn_end(sim.nodes[leader].core);
+    sr_core_step(sim.nodes[leader].core);
     sr_core_move_leader(sim.nodes[leader].core, sim.nodes[leader].id);
-    sr_core_turn_end(sim.nodes[leader].core);
+    sr_core_step(sim.nodes[leader].core);
     expect_acked(sim_propose(&sim, leader));
     sim_crash(&sim, other);
     sim_run(&sim, 50, NULL);
     sr_core_move_leader(sim.nodes[leader].core, sim.nodes[other].id);
-    sr_core_turn_end(sim.nodes[leader].core);
+    sr_core_step(sim.nodes[leader].core);
     expect_acked(sim_propose(&sim, leader));
     assert_int_equal(sim_leader(&sim), leader);
     finish();

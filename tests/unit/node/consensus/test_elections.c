@@ -62,7 +62,7 @@ static void test_a_candidate_that_is_cut_off_takes_no_more_terms(void **state)
 {
     (void)state;
     assert_int_equal(terms_while_away(0), 0);
-    assert_true(terms_while_away(SR_GUARD_ASK_FIRST) > 50);
+    assert_true(terms_while_away(SR_GUARD_PRE_VOTE) > 50);
 }
 
 /* Of 600 writes, a tenth of a second apart, those that took longer than that: while one node is
@@ -87,7 +87,7 @@ static void test_a_deaf_node_does_not_depose_the_leader_again_and_again(void **s
 {
     (void)state;
     assert_true(slow_writes_beside_a_deaf_node(0) <= 5); /* the hand-over that was asked for */
-    assert_true(slow_writes_beside_a_deaf_node(SR_GUARD_ASK_FIRST) > 100);
+    assert_true(slow_writes_beside_a_deaf_node(SR_GUARD_PRE_VOTE) > 100);
 }
 
 /* How long the slowest write takes while the node comes back that was cut off as a candidate. */
@@ -120,7 +120,7 @@ static void test_its_return_holds_no_write_up(void **state)
 {
     (void)state;
     assert_in_range(slowest_write_at_return(0), 0, 50);
-    assert_in_range(slowest_write_at_return(SR_GUARD_STAND_AGAIN), 100, 2000);
+    assert_in_range(slowest_write_at_return(SR_GUARD_CAMPAIGN_AGAIN), 100, 2000);
 }
 
 /* A sole voter elects itself: it must not lead the term that somebody else has taken. */

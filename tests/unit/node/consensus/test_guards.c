@@ -131,7 +131,7 @@ static void contradict_unguarded(void)
 {
     contradict(SR_GUARD_COMMITTED);
     /* Not every allocator notices the double free; that nobody was in doubt is as bad. */
-    _exit(sr_counter_read(&sim.nodes[0].metrics.contradictions) > 0 ? 0 : 1);
+    _exit(sr_counter_read(&sim.nodes[0].metrics.log_conflicts) > 0 ? 0 : 1);
 }
 
 /* The third node is asked, and has entry 3 in @term. */
@@ -150,7 +150,7 @@ static void test_committed(void **state)
 {
     (void)state;
     contradict(0);
-    assert_int_equal(sr_counter_read(&sim.nodes[0].metrics.contradictions), 1);
+    assert_int_equal(sr_counter_read(&sim.nodes[0].metrics.log_conflicts), 1);
     assert_false(sim.nodes[0].failed); /* one member alone does not end it */
     tell_entry(3);
     assert_true(sim.nodes[0].failed);
@@ -199,7 +199,7 @@ static void send_forgotten(uint32_t guards_off)
 
 static void send_forgotten_unguarded(void)
 {
-    send_forgotten(SR_GUARD_FORGOTTEN);
+    send_forgotten(SR_GUARD_COMPACTED);
 }
 
 static void test_forgotten(void **state)
@@ -244,7 +244,7 @@ static void test_snapshot_back(void **state)
 {
     (void)state;
     assert_int_equal(metadata_after_step_back(0), 21);
-    assert_int_equal(metadata_after_step_back(SR_GUARD_SNAPSHOT_BACK), 20);
+    assert_int_equal(metadata_after_step_back(SR_GUARD_SNAPSHOT_REGRESSION), 20);
 }
 
 static uint64_t in_memory_behind_metadata(uint32_t guards_off)
@@ -327,7 +327,7 @@ static void test_repeats(void **state)
 {
     (void)state;
     assert_in_range(bytes_sent(0), 100000, 150000);
-    assert_in_range(bytes_sent(SR_GUARD_REPEATS), 200000, UINT32_MAX);
+    assert_in_range(bytes_sent(SR_GUARD_RESEND), 200000, UINT32_MAX);
 }
 
 /* Why a batch is one buffer: libraft takes an array of them, and loses all but the first. */
@@ -444,7 +444,7 @@ static void test_numbers(void **state)
     read_across_restart(0);
     assert_string_equal(sim.violation, "");
     sim_close(&sim);
-    read_across_restart(SR_GUARD_NUMBERS);
+    read_across_restart(SR_GUARD_RANDOM_IDS);
     assert_non_null(strstr(sim.violation, "stale read"));
     sim_close(&sim);
 }

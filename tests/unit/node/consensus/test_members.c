@@ -270,7 +270,7 @@ static void test_a_follower_beyond_the_log_starts_from_a_snapshot(void **state)
     assert_true(sim_run(&sim, 5000, converged));
     assert_int_equal(sim.nodes[away].snapshots_installed, 1);
     assert_int_equal(sr_counter_read(&sim.nodes[leader].metrics.followers_beyond_log), 1);
-    assert_int_equal(sr_counter_read(&sim.nodes[leader].metrics.retention_given_up), 0);
+    assert_int_equal(sr_counter_read(&sim.nodes[leader].metrics.log_holds_aborted), 0);
     finish();
 }
 
@@ -362,13 +362,13 @@ static void test_a_hold_is_given_up(void **state)
     write_some(leader, 100);
     join(away);
     assert_true(sim_run(&sim, 5000, sim_has_leader));
-    for (int i = 0; i < 2000 && sr_counter_read(&sim.nodes[leader].metrics.retention_given_up) == 0;
+    for (int i = 0; i < 2000 && sr_counter_read(&sim.nodes[leader].metrics.log_holds_aborted) == 0;
          i++) {
         sim.nodes[away].snapshot_from = 0; /* it never gets anywhere */
         sim.nodes[away].snapshot_at_ns = UINT64_MAX;
         write_some(leader, 1);
     }
-    assert_true(sr_counter_read(&sim.nodes[leader].metrics.retention_given_up) > 0);
+    assert_true(sr_counter_read(&sim.nodes[leader].metrics.log_holds_aborted) > 0);
     assert_true(sim_run(&sim, 5000, converged));
     assert_int_equal(sim.nodes[away].snapshots_installed, 1);
     finish();

@@ -18,49 +18,49 @@ static void test_marks_follow_the_log(void **state)
     (void)state;
     enum { COUNT = 3000, SLACK = 300 * 1024 };
     static size_t sizes[COUNT + 1];
-    struct sr_marks marks;
+    struct sr_log_samples marks;
     uint64_t total = 0;
-    sr_marks_init(&marks, 0, 0, 0);
+    sr_log_samples_init(&marks, 0, 0, 0);
     for (size_t i = 1; i <= COUNT; i++) {
         sizes[i] = i % 7 == 0 ? 20000 : 100 + i;
         total += sizes[i];
-        sr_marks_add(&marks, sizes[i]);
+        sr_log_samples_add(&marks, sizes[i]);
     }
     uint64_t after = total;
     for (size_t i = 0; i <= COUNT; i++) {
         after -= sizes[i];
-        uint64_t said = sr_marks_bytes_after(&marks, i);
+        uint64_t said = sr_log_samples_bytes_after(&marks, i);
         assert_in_range(said, after > SLACK ? after - SLACK : 0, after + SLACK);
     }
-    assert_int_equal(sr_marks_bytes_after(&marks, COUNT), 0);
-    uint64_t before = sr_marks_index_before(&marks, COUNT, 2000000);
-    assert_true(sr_marks_bytes_after(&marks, before) >= 2000000);
-    assert_true(sr_marks_bytes_after(&marks, before + 1) < 2000000);
-    assert_int_equal(sr_marks_index_before(&marks, COUNT, 2 * total), 0);
+    assert_int_equal(sr_log_samples_bytes_after(&marks, COUNT), 0);
+    uint64_t before = sr_log_samples_index_before(&marks, COUNT, 2000000);
+    assert_true(sr_log_samples_bytes_after(&marks, before) >= 2000000);
+    assert_true(sr_log_samples_bytes_after(&marks, before + 1) < 2000000);
+    assert_int_equal(sr_log_samples_index_before(&marks, COUNT, 2 * total), 0);
 
-    sr_marks_truncate(&marks, 2001);
-    assert_int_equal(sr_marks_bytes_after(&marks, 2000), 0);
-    sr_marks_add(&marks, 500);
-    assert_in_range(sr_marks_bytes_after(&marks, 2000), 0, SLACK);
-    sr_marks_release(&marks, 1000);
-    assert_int_equal(sr_marks_index_before(&marks, 2001, 2 * total), 1000);
-    sr_marks_truncate(&marks, 1001);
-    assert_int_equal(sr_marks_bytes_after(&marks, 1000), 0);
-    sr_marks_add(&marks, 7);
-    assert_int_equal(sr_marks_bytes_after(&marks, 1000), 7);
-    sr_marks_close(&marks);
+    sr_log_samples_truncate(&marks, 2001);
+    assert_int_equal(sr_log_samples_bytes_after(&marks, 2000), 0);
+    sr_log_samples_add(&marks, 500);
+    assert_in_range(sr_log_samples_bytes_after(&marks, 2000), 0, SLACK);
+    sr_log_samples_release(&marks, 1000);
+    assert_int_equal(sr_log_samples_index_before(&marks, 2001, 2 * total), 1000);
+    sr_log_samples_truncate(&marks, 1001);
+    assert_int_equal(sr_log_samples_bytes_after(&marks, 1000), 0);
+    sr_log_samples_add(&marks, 7);
+    assert_int_equal(sr_log_samples_bytes_after(&marks, 1000), 7);
+    sr_log_samples_close(&marks);
 }
 
 /* A log found at the start is one stretch: what lies in it is shared out evenly. */
 static void test_marks_of_a_log_that_was_found(void **state)
 {
     (void)state;
-    struct sr_marks marks;
-    sr_marks_init(&marks, 1000, 2000, 10000);
-    assert_int_equal(sr_marks_bytes_after(&marks, 1500), 5000);
-    assert_int_equal(sr_marks_index_before(&marks, 2000, 2500), 1750);
-    assert_int_equal(sr_marks_index_before(&marks, 500, 0), 1000);
-    sr_marks_close(&marks);
+    struct sr_log_samples marks;
+    sr_log_samples_init(&marks, 1000, 2000, 10000);
+    assert_int_equal(sr_log_samples_bytes_after(&marks, 1500), 5000);
+    assert_int_equal(sr_log_samples_index_before(&marks, 2000, 2500), 1750);
+    assert_int_equal(sr_log_samples_index_before(&marks, 500, 0), 1000);
+    sr_log_samples_close(&marks);
 }
 
 static void test_metadata_round_trip_and_cuts(void **state)

@@ -178,7 +178,7 @@ static void test_a_renewal_waits_for_what_the_leader_had_applied(void **state)
                                 .lease_count = 1};
     sim.reads[number].waits = true;
     sr_core_read(sim.nodes[follower].core, renewal);
-    sr_core_turn_end(sim.nodes[follower].core);
+    sr_core_step(sim.nodes[follower].core);
     sim_run(&sim, 50, NULL);
     size_t expiry = sim_propose(&sim, leader);
     sim_run(&sim, 100, NULL);

@@ -12,8 +12,8 @@
 
 #define PLACES 8
 
-static struct sr_guests guests;
-static struct sr_guest visitors[32];
+static struct sr_handshakes guests;
+static struct sr_handshake visitors[32];
 static int ends[32][2]; /* ours, and the other side's */
 static int listener;
 static struct sockaddr_in address;
@@ -60,8 +60,8 @@ static long enter(size_t i, uint8_t host, bool speaks)
     }
     visitors[i].fd = ends[i][0];
     visitors[i].host = sr_host_slot_of(ends[i][0]);
-    struct sr_guest *leaving = sr_guests_enter(&guests, &visitors[i]);
-    assert_true(leaving == NULL || !leaving->is_in);
+    struct sr_handshake *leaving = sr_handshakes_add(&guests, &visitors[i]);
+    assert_true(leaving == NULL || !leaving->is_pending);
     return leaving == NULL ? -1 : leaving - visitors;
 }
 
@@ -109,8 +109,8 @@ static void who_leaves_gives_his_place_back(void **state)
     for (size_t i = 0; i < PLACES; i++) {
         assert_int_equal(enter(i, 1, true), -1);
     }
-    sr_guests_leave(&guests, &visitors[3]);
-    sr_guests_leave(&guests, &visitors[3]);
+    sr_handshakes_remove(&guests, &visitors[3]);
+    sr_handshakes_remove(&guests, &visitors[3]);
     assert_int_equal(guests.count, PLACES - 1);
     assert_int_equal(guests.held[visitors[3].host], PLACES - 1);
     assert_int_equal(enter(8, 1, true), -1);

@@ -26,12 +26,12 @@ static void *stand_still(void *fifo)
     posix_spawn_file_actions_t actions;
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, fifo, O_RDONLY, 0);
-    sr_pulse_beat();
+    sr_loop_heartbeat();
     sem_wait(&go_on);
     sr_check(posix_spawnp(&child, name, &actions, NULL, (char *[]){name, NULL}, environ) == 0);
     waitpid(child, NULL, 0);
     sem_wait(&go_on);
-    sr_pulse_end();
+    sr_loop_heartbeat_stop();
     posix_spawn_file_actions_destroy(&actions);
     return NULL;
 }
@@ -39,7 +39,7 @@ static void *stand_still(void *fifo)
 static bool becomes_missing(bool is_missing)
 {
     for (int i = 0; i < 3000; i++) {
-        if (sr_pulse_is_missing(0) == is_missing) {
+        if (sr_loop_heartbeat_is_missing(0) == is_missing) {
             return true;
         }
         usleep(10000);
@@ -68,7 +68,7 @@ static void a_wait_for_the_disk_is_excused(void **state)
     assert_true(becomes_missing(true));
     sem_post(&go_on);
     pthread_join(loop, NULL);
-    assert_false(sr_pulse_is_missing(0));
+    assert_false(sr_loop_heartbeat_is_missing(0));
 }
 
 int main(void)

@@ -245,7 +245,7 @@ static void a_graceful_close_delivers_what_was_queued(void **state)
     sr_stream_close(side.stream, false); /* while writing, and with more queued */
     assert_false(side.is_closed);        /* never from inside the call */
     sr_stream_write(side.stream, "late", 4);
-    assert_null(sr_stream_gather(side.stream));
+    assert_null(sr_stream_write_buffer(side.stream));
     sr_stream_close(side.stream, false);
     fixture_run(&fixture, both_are_closed, &side);
     check_pattern(&fixture.accepted[0].received, size);

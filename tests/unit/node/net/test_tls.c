@@ -229,7 +229,7 @@ static bool is_taken(const char *first, const char *second)
     do { /* until the clock of the file system has moved */
         copy_pair(second, "renewed");
     } while (!sr_tls_bundle_is_stale(before));
-    sr_certificates_look(certificates);
+    sr_certificates_poll(certificates);
     struct sr_tls_bundle *after =
         sr_tls_port_get(sr_certificates_port(certificates, SR_PORT_CLIENT));
     bool taken = !sr_tls_bundle_equals(before, after);

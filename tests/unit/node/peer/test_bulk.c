@@ -384,7 +384,7 @@ static void their_number_is_bounded_and_a_stop_ends_them(void **state)
     pthread_t threads[SR_PEER_BULK_MAX];
     memset(clients, 0, sizeof(clients));
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
-        size_t who = i / SR_PEER_BULK_OF_ONE_MAX; /* as many each as one may have */
+        size_t who = i / SR_PEER_BULK_PER_CERT_MAX; /* as many each as one may have */
         clients[i].options = to_first(&server, files[who]);
         clients[i].options.self = ID_OF(1 + who);
         clients[i].options.stop = &stop;
@@ -392,7 +392,7 @@ static void their_number_is_bounded_and_a_stop_ends_them(void **state)
         assert_int_equal(pthread_create(&threads[i], NULL, run_client, &clients[i]), 0);
         struct count count = {&server, (unsigned)i + 1};
         run_until(&server, are_served, &count);
-        if (i + 1 == SR_PEER_BULK_OF_ONE_MAX) {
+        if (i + 1 == SR_PEER_BULK_PER_CERT_MAX) {
             refused(&server, to_first(&server, files[0]), SR_LIMIT, "try later");
         }
     }

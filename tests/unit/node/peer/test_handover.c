@@ -62,21 +62,21 @@ static int stop(void **state)
 /* Sends a frame in each turn of a handover. */
 static bool is_over(void *arg)
 {
-    if (((const struct outgoing *)arg)->handover.state != HANDOVER_NONE) {
+    if (((const struct outgoing *)arg)->migration.state != MIGRATION_NONE) {
         assert_true(cluster_send(&cluster, 0, 1, ++sent, "x"));
         return false;
     }
     return cluster.nodes[1].peers->accepted > accepted && cluster.nodes[1].frames[0] == sent;
 }
 
-static void change_to(const char *stem, enum sr_tls_standing afterwards)
+static void change_to(const char *stem, enum sr_tls_status afterwards)
 {
     struct outgoing *link = &members_find(cluster.nodes[0].peers, ID_OF(1))->outgoing;
     sr_tls_port_set(cluster.ports[0], load(stem, "ca"));
     cluster_run(&cluster, is_over, link);
     assert_true(sent > 0 && !cluster.nodes[1].is_order_broken);
     assert_int_equal(cluster.nodes[0].downs[1], 0);
-    assert_int_equal(sr_stream_standing(link->stream), afterwards);
+    assert_int_equal(sr_stream_tls_status(link->stream), afterwards);
 }
 
 static void a_link_moves_to_a_new_certificate_and_loses_no_frame(void **state)

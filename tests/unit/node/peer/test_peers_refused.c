@@ -400,7 +400,7 @@ static void a_member_that_does_not_read_bounds_what_waits(void **state)
 static void strangers_cannot_keep_members_out(void **state)
 {
     (void)state;
-    enum { STRANGERS = NEIGHBOURS_MAX + 20 };
+    enum { STRANGERS = MEMBER_HOST_HANDSHAKES_MAX + 20 };
     struct cluster cluster;
     struct puppet strangers[STRANGERS] = {0};
     struct puppet member = {0};
@@ -411,7 +411,7 @@ static void strangers_cannot_keep_members_out(void **state)
         puppet_connect(&cluster, &strangers[i], 0, "client");
         puppet_send_term(&member, 1); /* or it would be closed for its silence */
     }
-    for (size_t i = 0; i < STRANGERS - NEIGHBOURS_MAX; i++) {
+    for (size_t i = 0; i < STRANGERS - MEMBER_HOST_HANDSHAKES_MAX; i++) {
         cluster_run(&cluster, puppet_is_closed, &strangers[i]);
     }
     assert_false(strangers[STRANGERS - 1].is_closed);

@@ -27,7 +27,7 @@ void sr_stream_write(struct sr_stream *self, const void *data, size_t size)
     sr_buf_append(&self->out, data, size);
 }
 
-struct sr_buf *sr_stream_gather(struct sr_stream *self)
+struct sr_buf *sr_stream_write_buffer(struct sr_stream *self)
 {
     return self->closed ? NULL : &self->out;
 }
@@ -90,13 +90,13 @@ const char *sr_stream_peer_address(const struct sr_stream *self)
     return "nowhere:0";
 }
 
-bool sr_stream_speaks(const struct sr_stream *self, const char *protocol)
+bool sr_stream_has_alpn(const struct sr_stream *self, const char *protocol)
 {
     (void)protocol;
     return !self->is_undecided;
 }
 
-enum sr_tls_standing sr_stream_standing(struct sr_stream *stream)
+enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream)
 {
     (void)stream;
     return SR_TLS_GOOD;

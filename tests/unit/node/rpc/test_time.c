@@ -57,7 +57,7 @@ static int setup(void **state)
     rpc.acceptor.reserve_fd = -1;
     assert_int_equal(rpc_loop_init(loop, &rpc, &err), SR_OK);
     loop->drain_reported = true;
-    loop->guests.slots = 1;
+    loop->handshakes.slots = 1;
     rpc.connections_max = 1;
     rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     loop->handler = (struct sr_rpc_handler){
@@ -86,7 +86,7 @@ static void receive(const void *data, size_t size)
 
 static void tick_at(uint64_t now_ns)
 {
-    rpc_budget_press(loop, now_ns);
+    rpc_budget_update_pressure(loop, now_ns);
     rpc_connection_tick(loop->connections, now_ns);
     rpc_loop_flush(loop);
 }
@@ -442,7 +442,7 @@ static void open_calls_are_bounded_by_memory(void **state)
     sr_gauge_add(&rpc.metrics.call_bytes, -(int64_t)SR_CALL_BYTES_MAX / 8 * 7);
     opens_streams = true;
     assert_int_equal(open_calls(&id, 5000), 5000);
-    rpc_connection_shut(loop->connections, true);
+    rpc_connection_close(loop->connections, true);
     assert_int_equal(sr_gauge_read(&rpc.metrics.call_bytes), 0);
 }
 
@@ -480,7 +480,7 @@ static void calls_that_are_put_off_keep_their_order(void **state)
     static const uint8_t reset[] = {[2] = 4, NGHTTP2_RST_STREAM, [8] = 7, [12] = NGHTTP2_CANCEL};
     (void)state;
     answer_size = 1;
-    loop->handler.on_ahead = put_off_capitals;
+    loop->handler.on_prefetch = put_off_capitals;
     loop->handler.on_call = note_call;
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     receive(preface, sizeof(preface));

@@ -366,7 +366,7 @@ static void wait_until(struct world *world, bool (*condition)(struct world *worl
 {
     for (int waited = 0; !condition(world); waited += 10) {
         assert_true(waited < PATIENCE_MS);
-        sr_snapshot_receiver_want(world->receiver, SOURCE_ID);
+        sr_snapshot_receiver_request(world->receiver, SOURCE_ID);
         usleep(10000);
     }
 }
@@ -625,7 +625,7 @@ static void what_is_not_ahead_is_not_taken(void **state)
     const struct sr_snapshot_receiver_metrics *got = sr_snapshot_receiver_metrics(world.receiver);
     for (int waited = 0; sr_counter_read(&got->failures) == 0; waited += 100) {
         assert_true(waited < PATIENCE_MS);
-        sr_snapshot_receiver_want(world.receiver, SOURCE_ID);
+        sr_snapshot_receiver_request(world.receiver, SOURCE_ID);
         usleep(100000);
     }
     assert_int_equal(sr_counter_read(&got->received_bytes), 0);

@@ -41,7 +41,7 @@ static inline void ship_changes(struct world *world, unsigned count)
 static inline void ship_full(struct world *world)
 {
     for (unsigned i = 0; i < 3; i++) {
-        atomic_store(&world->members[i].full.wanted, world->leader == i + 1);
+        atomic_store(&world->members[i].full.requested, world->leader == i + 1);
     }
     world_run(world, 2 * SECOND, SECOND);
 }
@@ -140,7 +140,7 @@ static inline int shipped_plan(const struct world *world, const struct sr_restor
                                struct sr_plan **ret, struct sr_err *err)
 {
     struct sr_target *target = shipped_target(world);
-    int status = sr_plan_make(target, wish, ret, err);
+    int status = sr_plan_create(target, wish, ret, err);
     sr_target_close(target);
     return status;
 }

@@ -10,7 +10,7 @@
 #include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/backup_commands.h"
 
-#define PIECE_BYTES (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
+#define PIECE_BYTES (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_BLOCK_BYTES + SR_AEAD_TAG_BYTES)
 
 /* Where the pieces begin. */
 static size_t header_size(const struct sr_buf *archive)

@@ -80,7 +80,7 @@ static void test_a_snapshot_that_has_the_deletion_is_not_begun_with(void **state
     uint64_t good_ms = world->now_ms;
     let_ship(world, 2, BEHIND(5 * MINUTE));
     int64_t deleted = delete_something(world);
-    atomic_store(&world->members[1].full.wanted, true);
+    atomic_store(&world->members[1].full.requested, true);
     world_run(world, 5 * SECOND, SECOND);
     let_ship(world, 3, 0);
     ship_for(world, 20 * MINUTE);
@@ -97,7 +97,7 @@ static void test_several_snapshots_that_have_the_deletion(void **state)
     let_ship(world, 2, BEHIND(20 * MINUTE));
     int64_t deleted = delete_something(world);
     for (unsigned i = 0; i < 4; i++) {
-        atomic_store(&world->members[1].full.wanted, true);
+        atomic_store(&world->members[1].full.requested, true);
         ship_for(world, 2 * MINUTE);
     }
     let_ship(world, 3, 0);
@@ -115,7 +115,7 @@ static void test_the_only_snapshot_has_the_deletion(void **state)
     uint64_t good_ms = world->now_ms;
     let_ship(world, 2, BEHIND(5 * MINUTE));
     (void)delete_something(world);
-    atomic_store(&world->members[1].full.wanted, true);
+    atomic_store(&world->members[1].full.requested, true);
     ship_for(world, MINUTE);
     for (size_t i = 0; i < objects.count; i++) {
         shipped_remove(world, objects.names[i]);
@@ -187,7 +187,7 @@ static void test_no_time_is_promised_that_is_not_known(void **state)
     let_ship(world, 3, 0);
     ship_for(world, 2 * MINUTE);
     assert_false(expect_what_is_promised(world));
-    atomic_store(&world->members[2].full.wanted, true);
+    atomic_store(&world->members[2].full.requested, true);
     ship_for(world, 2 * MINUTE);
     assert_true(expect_what_is_promised(world)); /* since then */
     world_close(world);
@@ -203,7 +203,7 @@ static void test_what_is_missing_before_does_not_matter(void **state)
         shipped_name(world, SR_ARCHIVE_INCREMENTAL, (enum sr_object_type)type, 5, name);
         shipped_remove(world, name);
     }
-    atomic_store(&world->members[2].full.wanted, true);
+    atomic_store(&world->members[2].full.requested, true);
     ship_for(world, 2 * MINUTE);
     int64_t revision = sr_store_revision(world->fixture.store);
     uint64_t wanted_ms = world->now_ms;
@@ -303,7 +303,7 @@ static bool promises_when_ahead(uint64_t ahead_ms, bool forgets)
     world_run(world, 2 * MINUTE, SECOND);
     world->members[2].learns = false;
     ship_some(world, 5);
-    atomic_store(&world->members[2].full.wanted, true);
+    atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
     if (forgets) {
         fail_drill(world, 1);
@@ -337,15 +337,15 @@ static void test_a_later_snapshot_says_an_earlier_time(void **state)
     world_restart(world, 2); /* it does not know when things were written */
     hold_changes(world, true);
     let_ship(world, 2, 10 * MINUTE);
-    atomic_store(&world->members[1].full.wanted, true);
+    atomic_store(&world->members[1].full.requested, true);
     world_run(world, SECOND, SECOND);
     let_ship(world, 3, 0);
     ship_some(world, 5);
-    atomic_store(&world->members[2].full.wanted, true);
+    atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
     world_run(world, 20 * MINUTE, SECOND);
     ship_some(world, 5);
-    atomic_store(&world->members[2].full.wanted, true);
+    atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
     (void)expect_what_is_promised(world);
     world_close(world);
@@ -358,7 +358,7 @@ static void test_the_time_of_a_snapshot_is_always_reached(void **state)
     (void)state;
     world_restart(world, 2); /* it does not know when things were written */
     let_ship(world, 2, 10 * MINUTE);
-    atomic_store(&world->members[1].full.wanted, true);
+    atomic_store(&world->members[1].full.requested, true);
     world_run(world, SECOND, SECOND);
     let_ship(world, 3, 0);
     ship_changes(world, 2);
@@ -385,7 +385,7 @@ static void test_its_time_is_reached_by_a_later_snapshot_too(void **state)
         hold_changes(world, true);
         let_ship(world, number, i == 1 ? 0 : 10 * MINUTE);
         ship_some(world, 5);
-        atomic_store(&world->members[number - 1].full.wanted, true);
+        atomic_store(&world->members[number - 1].full.requested, true);
         world_run(world, SECOND, SECOND);
     }
     struct sr_plan *all = shipped_plan_ok(world, &(struct sr_restore_options){0});

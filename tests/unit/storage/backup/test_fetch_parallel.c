@@ -36,7 +36,7 @@ static void net_close(struct sr_target *target)
 }
 
 static int net_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-                   sr_target_take_cb take, void *arg, struct sr_err *err)
+                   sr_target_data_cb take, void *arg, struct sr_err *err)
 {
     atomic_fetch_add(&net.gets, 1);
     if (strcmp(name, net.name) == 0) {
@@ -96,7 +96,7 @@ static int far_open(void **state)
     for (size_t i = 0; i < TARGETS_MAX; i++) {
         far->targets[i] = net_open(far->world);
     }
-    fixture_ok(sr_plan_make_with(some(far, 1), &anything, &far->all, &err), &err);
+    fixture_ok(sr_plan_create_parallel(some(far, 1), &anything, &far->all, &err), &err);
     assert_true(far->all->step_count > CHANGES);
     *state = far;
     return 0;
@@ -132,8 +132,8 @@ static void check_same_plan(const struct sr_plan *a, const struct sr_plan *b)
     assert_int_equal(a->warning_count, b->warning_count);
     assert_int_equal(a->bytes, b->bytes);
     assert_int_equal(a->revision, b->revision);
-    assert_int_equal(a->reach_revision, b->reach_revision);
-    assert_int_equal(a->reach_ms, b->reach_ms);
+    assert_int_equal(a->newest_revision, b->newest_revision);
+    assert_int_equal(a->newest_ms, b->newest_ms);
     check_manifests((const struct sr_manifest *const *)a->full,
                     (const struct sr_manifest *const *)b->full, a->full_count);
     check_manifests((const struct sr_manifest *const *)a->incrementals,
@@ -150,14 +150,14 @@ static int check_same(struct far *far, const struct sr_restore_options *wish, co
     static const size_t counts[] = {2, 3, TARGETS_MAX};
     struct sr_plan *one = NULL;
     struct sr_err why = {0};
-    int status = sr_plan_make_with(some(far, 1), wish, &one, &why);
+    int status = sr_plan_create_parallel(some(far, 1), wish, &one, &why);
     if (strstr(why.text, sentence) == NULL) {
         fail_msg("%s: %s, not: %s", sr_status_text(status), why.text, sentence);
     }
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         struct sr_plan *several = NULL;
         struct sr_err err = {0};
-        assert_int_equal(sr_plan_make_with(some(far, counts[i]), wish, &several, &err), status);
+        assert_int_equal(sr_plan_create_parallel(some(far, counts[i]), wish, &several, &err), status);
         assert_string_equal(err.text, why.text);
         check_same_plan(one, several);
         sr_plan_free(several);
@@ -193,13 +193,13 @@ static void test_it_ends_where_the_bound_is(void **state)
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     atomic_store(&net.gets, 0);
-    fixture_ok(sr_plan_make_with(some(far, TARGETS_MAX), &revision, &plan, &err), &err);
+    fixture_ok(sr_plan_create_parallel(some(far, TARGETS_MAX), &revision, &plan, &err), &err);
     /* Two snapshots, three changes, and the newest changes, which tell how far all of it goes. */
     assert_int_equal(plan->incremental_count, 3);
     assert_int_equal(atomic_load(&net.gets), 2 + 3 + 1);
     sr_plan_free(plan);
     atomic_store(&net.gets, 0);
-    fixture_ok(sr_plan_make_with(some(far, 2), &time, &plan, &err), &err);
+    fixture_ok(sr_plan_create_parallel(some(far, 2), &time, &plan, &err), &err);
     /* Some more are asked whether their clocks say the same. */
     assert_int_equal(plan->step_count, 1 + 3);
     assert_in_range(atomic_load(&net.gets), 2 + 3 + 1, 2 + 3 + 64 + 32 + 1);
@@ -250,11 +250,11 @@ static void test_the_same_is_said_of_what_is_wrong(void **state)
 static void test_what_is_damaged_is_left_out(void **state)
 {
     struct far *far = *state;
-    struct sr_plan_without without[] = {
+    struct sr_plan_exclusion without[] = {
         {SR_ARCHIVE_FULL, far->all->full[1]->body->sequence},
         {SR_ARCHIVE_INCREMENTAL, far->all->steps[30]->body->sequence},
     };
-    struct sr_restore_options salvage = {.salvage = true, .without = without, .without_count = 2};
+    struct sr_restore_options salvage = {.salvage = true, .excluded = without, .excluded_count = 2};
     assert_int_equal(check_same(far, &salvage, ""), SR_OK);
 }
 

@@ -54,7 +54,7 @@ static int setup(void **state)
     memset(&world, 0, sizeof(world));
     good(sr_backup_secret_generate(&world.secret, &err), &err);
     good(sr_backup_secret_generate(&world.stranger, &err), &err);
-    good(sr_recovery_draw(&world.recovery, &err), &err);
+    good(sr_recovery_generate(&world.recovery, &err), &err);
     world.ring = (struct sr_archive_keyring){
         .secret = world.secret, .recovery = &world.recovery->public_half, .recovery_count = 1};
     memset(world.groups, 0x67, sizeof(world.groups));
@@ -863,17 +863,17 @@ static void keys_follow_each_other(void **state)
         struct sr_manifest *manifest = heir_signs(&heir, who);
         assert_int_equal(manifest->body->n_retired_keys, who);
         for (size_t key = 0; key < KEYS; key++) {
-            assert_int_equal(sr_signers_have(manifest, heir.secrets[key]->public_key), key < who);
+            assert_int_equal(sr_signers_include(manifest, heir.secrets[key]->public_key), key < who);
         }
-        assert_false(sr_signers_have(manifest, world.stranger->public_key));
+        assert_false(sr_signers_include(manifest, world.stranger->public_key));
         sr_manifest_free(manifest);
     }
     /* A link that does not hold: who is before it did not want the others. */
     heir.signatures[1][5] ^= 1;
     struct sr_manifest *manifest = heir_signs(&heir, 3);
-    assert_true(sr_signers_have(manifest, heir.secrets[2]->public_key));
-    assert_false(sr_signers_have(manifest, heir.secrets[1]->public_key));
-    assert_false(sr_signers_have(manifest, heir.secrets[0]->public_key));
+    assert_true(sr_signers_include(manifest, heir.secrets[2]->public_key));
+    assert_false(sr_signers_include(manifest, heir.secrets[1]->public_key));
+    assert_false(sr_signers_include(manifest, heir.secrets[0]->public_key));
     sr_manifest_free(manifest);
     for (size_t i = 0; i < KEYS; i++) {
         sr_backup_secret_free(heir.secrets[i]);

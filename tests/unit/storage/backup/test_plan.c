@@ -43,8 +43,8 @@ static void test_all_there_is(void **state)
     assert_int_equal(plan->full_count, 2);
     assert_ptr_equal(plan->steps[0], plan->full[1]);
     assert_int_equal(plan->revision, revision);
-    assert_int_equal(plan->reach_revision, revision);
-    assert_int_equal(plan->reach_ms, sr_plan_time(sr_plan_last(plan)));
+    assert_int_equal(plan->newest_revision, revision);
+    assert_int_equal(plan->newest_ms, sr_plan_time(sr_plan_last(plan)));
     assert_int_equal(plan->warning_count, 0);
     assert_true(sr_is_fingerprint(plan->fingerprint));
     assert_false(sr_plan_stops_within(plan));
@@ -70,7 +70,7 @@ static void test_every_revision_has_a_way(void **state)
             assert_true(until_of(plan->steps[plan->step_count - 2]) < revision);
         }
         assert_int_equal(sr_plan_stops_within(plan), until_of(sr_plan_last(plan)) > revision);
-        assert_int_equal(plan->reach_revision, all->revision);
+        assert_int_equal(plan->newest_revision, all->revision);
         sr_plan_free(plan);
     }
     struct sr_restore_options before = {.revision = first - 1};
@@ -88,7 +88,7 @@ static void test_every_second_has_a_way(void **state)
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     uint64_t first = sr_plan_time(all->full[0]);
     (void)state;
-    for (uint64_t ms = first; ms <= all->reach_ms; ms += 500) {
+    for (uint64_t ms = first; ms <= all->newest_ms; ms += 500) {
         struct sr_restore_options wish = {.time_ms = ms};
         struct sr_plan *plan = shipped_plan_ok(world, &wish);
         check_steps(plan);
@@ -101,7 +101,7 @@ static void test_every_second_has_a_way(void **state)
     }
     struct sr_restore_options before = {.time_ms = first - 1};
     shipped_refused(world, &before, SR_NOT_FOUND, "is before the oldest snapshot that is there");
-    struct sr_restore_options later = {.time_ms = all->reach_ms + HOUR};
+    struct sr_restore_options later = {.time_ms = all->newest_ms + HOUR};
     struct sr_plan *plan = shipped_plan_ok(world, &later);
     assert_int_equal(plan->revision, all->revision);
     assert_true(shipped_has_note(plan, "nothing was shipped between"));
@@ -313,7 +313,7 @@ static void test_changes_that_are_gone(void **state)
     struct sr_plan *plan = shipped_plan_ok(world, &salvage);
     check_steps(plan);
     assert_int_equal(plan->revision, left);
-    assert_int_equal(plan->reach_revision, all->revision);
+    assert_int_equal(plan->newest_revision, all->revision);
     assert_true(shipped_has_note(plan, "are missing"));
     sr_plan_free(plan);
     struct sr_restore_options before = {.revision = left}; /* what is behind it does not matter */
@@ -349,11 +349,11 @@ static void test_salvage_goes_without_damaged_archives(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
-    struct sr_plan_without without[] = {
+    struct sr_plan_exclusion without[] = {
         {SR_ARCHIVE_FULL, all->full[1]->body->sequence},
         {SR_ARCHIVE_INCREMENTAL, sr_plan_last(all)->body->sequence},
     };
-    struct sr_restore_options salvage = {.salvage = true, .without = without, .without_count = 1};
+    struct sr_restore_options salvage = {.salvage = true, .excluded = without, .excluded_count = 1};
     (void)state;
     struct sr_plan *plan = shipped_plan_ok(world, &salvage);
     check_steps(plan);
@@ -361,7 +361,7 @@ static void test_salvage_goes_without_damaged_archives(void **state)
     assert_int_equal(plan->revision, all->revision);
     assert_true(shipped_has_note(plan, "is damaged"));
     sr_plan_free(plan);
-    salvage.without_count = 2;
+    salvage.excluded_count = 2;
     plan = shipped_plan_ok(world, &salvage);
     check_steps(plan);
     assert_int_equal(plan->revision, sr_plan_last(all)->body->since_revision);
@@ -390,7 +390,7 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
     }
     applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
     ship_some(world, 5);
-    fixture_settle(&world->fixture);
+    fixture_finish_compaction(&world->fixture);
     world->leader = 1;
     world_run(world, 10 * MINUTE, SECOND);
     ship_changes(world, 5);
@@ -441,7 +441,7 @@ static int plan_of(struct memory_place *place, const struct sr_restore_options *
                    struct sr_plan **ret, struct sr_err *err)
 {
     struct sr_target *target = memory_target(place);
-    int status = sr_plan_make(target, wish, ret, err);
+    int status = sr_plan_create(target, wish, ret, err);
     sr_target_close(target);
     return status;
 }
@@ -522,7 +522,7 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
-    const uint64_t last_ms = all->reach_ms;
+    const uint64_t last_ms = all->newest_ms;
     size_t middle = all->incremental_count / 2;
     Strongroom__Manifest *again = all->incrementals[middle]->body;
     const uint64_t from_ms = sr_plan_time(all->incrementals[middle]) + 1;
@@ -594,7 +594,7 @@ static void test_for_whom_it_is_sealed(void **state)
     struct sr_recovery_private *other = NULL;
     struct sr_err err = {0};
     (void)state;
-    fixture_ok(sr_recovery_draw(&other, &err), &err);
+    fixture_ok(sr_recovery_generate(&other, &err), &err);
     fixture_ok(sr_plan_check_key(plan, &world->recovery->public_half, &err), &err);
     assert_int_equal(sr_plan_check_key(plan, &other->public_half, &err), SR_KEY);
     assert_non_null(strstr(err.text, "is not sealed for recovery key"));

@@ -46,7 +46,7 @@ static void ship_full(struct fixture *fixture, struct shipped *shipped)
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     struct sr_err err = {0};
     fixture_ok(sr_store_backup_secret(fixture->store, &shipped->secret, &err), &err);
-    fixture_ok(sr_recovery_draw(&shipped->recovery, &err), &err);
+    fixture_ok(sr_recovery_generate(&shipped->recovery, &err), &err);
     struct sr_archive_keyring ring = {.secret = shipped->secret,
                                       .recovery = &shipped->recovery->public_half,
                                       .recovery_count = 1};
@@ -131,7 +131,7 @@ static void the_parts_fit_together(void **state)
     assert_memory_equal(manifest->body->state_hash.data, info.keyed_state, 32);
     /* Not by people with another one. */
     struct sr_recovery_private *other = NULL;
-    fixture_ok(sr_recovery_draw(&other, &err), &err);
+    fixture_ok(sr_recovery_generate(&other, &err), &err);
     struct sr_archive_keyring ring = {.recovery_private = other};
     assert_int_equal(verify_with(&shipped, &ring, &info, &err), SR_KEY);
     sr_recovery_private_free(other);

@@ -46,10 +46,10 @@ static void expect_all(struct world *world, const char *signed_by)
         struct sr_plan *plan = shipped_plan_ok(world, &up_to);
         assert_int_equal(plan->revision, revision);
         assert_true(until_of(sr_plan_last(plan)) >= revision);
-        assert_int_equal(plan->reach_revision, all->revision);
+        assert_int_equal(plan->newest_revision, all->revision);
         sr_plan_free(plan);
     }
-    for (uint64_t ms = sr_plan_time(all->full[0]); ms <= all->reach_ms; ms += 3 * SECOND) {
+    for (uint64_t ms = sr_plan_time(all->full[0]); ms <= all->newest_ms; ms += 3 * SECOND) {
         struct sr_restore_options up_to = {.time_ms = ms, .signed_by = signed_by};
         struct sr_plan *plan = shipped_plan_ok(world, &up_to);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
@@ -226,7 +226,7 @@ static void test_a_later_snapshot_of_who_was_removed(void **state)
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 3);
     assert_int_equal(plan->revision, all->revision);
-    assert_int_equal(plan->reach_revision, all->revision);
+    assert_int_equal(plan->newest_revision, all->revision);
     assert_true(shipped_has_note(plan, "which a removed member has"));
     sr_plan_free(plan);
     expect_all(world, NULL);
@@ -353,7 +353,7 @@ static void test_another_successor(void **state)
 static void expect_verified(struct world *world, size_t slice, uint64_t foreign)
 {
     struct sr_target *target = shipped_target(world);
-    struct sr_verify verify = {.targets = {&target, 1}, .slice = slice};
+    struct sr_verify verify = {.targets = {&target, 1}, .batch_size = slice};
     struct sr_verified verified = {0};
     struct sr_err err = {0};
     struct objects changes = world_objects(world, SR_ARCHIVE_INCREMENTAL);

@@ -111,7 +111,7 @@ static void changes_bring_it_up_to_date(void **state)
         if (seed % 3 == 0) {
             (void)apply(source, compact(sr_store_revision(source->store) - 5));
         }
-        fixture_settle(source);
+        fixture_finish_compaction(source);
         chain_add_changes(&chain, source, since);
         since = chain.infos[chain.count - 1].header.revision;
         assert_int_equal(since, sr_store_revision(source->store));
@@ -132,10 +132,10 @@ static void changes_bring_it_up_to_date(void **state)
     for (int i = 0; i < 2; i++) {
         struct fixture *fixture = i == 0 ? source : &target;
         (void)apply(fixture, put_text("one", "more"));
-        fixture_settle(fixture);
+        fixture_finish_compaction(fixture);
         while (sr_compaction_is_pending(&fixture->store->compaction)) {
             (void)apply(fixture, put_text("one", "more"));
-            fixture_settle(fixture);
+            fixture_finish_compaction(fixture);
         }
     }
     archive_check_same(source, &target, 1, since + 1);
@@ -217,7 +217,7 @@ static void the_clock_of_request_ids_is_restored(void **state)
     uint64_t id = 0;
     (void)apply(source, init_members(1, &one));
     for (uint64_t part = 0; part < 2; part++) {
-        while (id < (part + 1) * (SR_REMEMBERED_REQUESTS_MAX / 2 + 1000)) {
+        while (id < (part + 1) * (SR_DEDUP_ENTRIES_MAX / 2 + 1000)) {
             Strongroom__Command *command = with_id(put_text("k", "v"), id++);
             command->wall_ms = date_ms += 5;
             (void)apply(source, command);
@@ -260,7 +260,7 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     /* Kept, though nobody can read it here any more. */
     sr_store_keep_after(source->store, since);
     (void)apply(source, compact(sr_store_revision(source->store)));
-    fixture_settle(source);
+    fixture_finish_compaction(source);
     chain_add_changes(&chain, source, since);
     assert_int_equal(chain.infos[1].versions, 3);
     fixture_init(&target);
@@ -271,7 +271,7 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     /* Not kept any longer: it is gone, and that is said. */
     sr_store_keep_after(source->store, INT64_MAX);
     (void)apply(source, put_text("one", "more"));
-    fixture_settle(source);
+    fixture_finish_compaction(source);
     assert_int_equal(archive_incremental_fail(source, since, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "a compaction to revision 6 has removed some of it"));
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
@@ -290,16 +290,16 @@ static void what_is_kept_is_bounded(void **state)
     assert_true(sr_store_revision(source->store) > 60);
     sr_store_keep_after(source->store, 10);
     (void)apply(source, compact(40));
-    fixture_settle(source);
+    fixture_finish_compaction(source);
     assert_true(sr_compaction_is_pending(&source->store->compaction));
     assert_int_equal(source->store->compaction.cursor_rev, 11);
     source->store->keep_ns -= (SR_KEEP_MS_MAX + 1) * 1000000u; /* nobody says so any more */
     (void)apply(source, put_text("k", "v"));
-    fixture_settle(source);
+    fixture_finish_compaction(source);
     assert_false(sr_compaction_is_pending(&source->store->compaction));
     sr_store_keep_after(source->store, 45);
     (void)apply(source, compact(50));
-    fixture_settle(source);
+    fixture_finish_compaction(source);
     assert_int_equal(source->store->compaction.cursor_rev, 46);
     atomic_store(&source->store->has_space, false);
     assert_int_equal(sr_pin_limit(source->store, 50), 50);
@@ -467,7 +467,7 @@ static void clients_notice_a_bump(void **state)
     sr_buf_close(&old);
     assert_int_equal(applied(&target, put_text("new", "1")), last + 1000001);
     assert_non_null(strstr(pair_of(&target, "new"), "new=1 "));
-    fixture_settle(&target); /* compacts what is superseded */
+    fixture_finish_compaction(&target); /* compacts what is superseded */
     fixture_reopen(&target);
     assert_int_equal(sr_store_revision(target.store), last + 1000001);
     /* Of the new state archives are made in turn. */
@@ -700,7 +700,7 @@ static void what_no_store_writes_is_refused(void **state)
             assert_string_equal(err.text, "stage an archive: revision 3 changes a name twice");
         }
         if (what == 2) { /* numbers that come to an end */
-            struct sr_remembered item = {.number = UINT64_MAX, .revision = 3};
+            struct sr_dedup_entry item = {.number = UINT64_MAX, .revision = 3};
             sr_buf_append_u8(&data, SR_SNAPSHOT_REQUESTS);
             sr_snapshot_request_pack(&item, &data);
             assert_int_equal(put_made(staged, &chunk, &data, &err), SR_CORRUPT);

@@ -164,7 +164,7 @@ static void test_who_has_no_key(void **state)
     expect_good(far);
     assert_int_equal(far->verified.versions, 0);
     assert_int_equal(far->verified.undecryptable, 0);
-    fixture_ok(sr_recovery_draw(&other, &err), &err);
+    fixture_ok(sr_recovery_generate(&other, &err), &err);
     verify.key = other;
     look_ok(far, &verify);
     expect_good(far);
@@ -340,7 +340,7 @@ static void test_slices_show_the_same(void **state)
     struct far *far = *state;
     struct sr_verify verify = looking(far, 2);
     for (size_t slice = 1; slice <= far->changes + 1; slice++) {
-        verify.slice = slice;
+        verify.batch_size = slice;
         look_ok(far, &verify);
         expect_good(far);
     }
@@ -357,7 +357,7 @@ static void test_slices_miss_what_is_missing(void **state)
         name_of(far, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, (int)at, name);
         move(far, name, "away");
         for (size_t slice = 1; slice <= 5; slice++) {
-            verify.slice = slice;
+            verify.batch_size = slice;
             verify.options.revision_min = 0;
             look_ok(far, &verify);
             assert_int_equal(far->verified.faults > 0, at > 0 && at + 1 < far->changes);

@@ -88,7 +88,7 @@ static void check_way_through_etcd(uint64_t seed, int entries, bool settled)
     fixture_open(&here);
     archive_fill(&here, seed, entries);
     if (settled) {
-        fixture_settle(&here);
+        fixture_finish_compaction(&here);
     }
     struct file file = export_store(&here);
     fixture_init(&there);
@@ -97,7 +97,7 @@ static void check_way_through_etcd(uint64_t seed, int entries, bool settled)
     assert_int_equal(sr_store_revision(there.store), sr_store_revision(here.store));
     assert_int_equal(sr_store_compact_revision(there.store), sr_store_compact_revision(here.store));
     archive_check_same(&here, &there, 1, sr_store_revision(here.store) + 1);
-    fixture_settle(&there); /* compacted on the disk, too */
+    fixture_finish_compaction(&there); /* compacted on the disk, too */
     archive_check_same(&here, &there, 1, sr_store_revision(here.store) + 1);
     check_same_leases(&here, &there);
     close(file.fd);

@@ -13,7 +13,7 @@ static void assert_hash(struct fixture *fixture, int64_t revision, uint32_t hash
     static const atomic_bool never;
     struct sr_etcd_hash found;
     struct sr_err err = {0};
-    fixture_settle(fixture);
+    fixture_finish_compaction(fixture);
     fixture_ok(sr_etcd_hash(fixture->store, revision, &never, &found, &err), &err);
     assert_int_equal(found.hash, hash);
     assert_int_equal(found.revision, revision == 0 ? sr_store_revision(fixture->store) : revision);
@@ -49,7 +49,7 @@ static void what_is_not_there_has_no_hash(void **state)
     applied(fixture, put_text("a", "1"));
     applied(fixture, put_text("a", "2"));
     applied(fixture, compact(3));
-    fixture_settle(fixture);
+    fixture_finish_compaction(fixture);
     assert_int_equal(sr_etcd_hash(fixture->store, 2, &never, &found, &err), SR_INVALID);
     assert_int_equal(sr_etcd_hash(fixture->store, 4, &never, &found, &err), SR_INVALID);
 }

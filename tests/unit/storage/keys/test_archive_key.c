@@ -203,7 +203,7 @@ static void a_recovery_key_goes_through_text(void **state)
     struct sr_recovery_public public_half;
     char text[SR_RECOVERY_TEXT_CHARS_MAX + 8];
     struct sr_err err = {0};
-    good(sr_recovery_draw(&key, &err), &err);
+    good(sr_recovery_generate(&key, &err), &err);
     sr_recovery_private_format(key, text);
     good(sr_recovery_private_parse(text, strlen(text), &again, &err), &err);
     assert_memory_equal(key, again, sizeof(*key));
@@ -368,7 +368,7 @@ static int wrap_setup(void **state)
     memset(&world, 0, sizeof(world));
     good(sr_backup_secret_generate(&world.secret, &err), &err);
     for (int i = 0; i < 2; i++) {
-        good(sr_recovery_draw(&world.recovery[i], &err), &err);
+        good(sr_recovery_generate(&world.recovery[i], &err), &err);
         world.public_halves[i] = world.recovery[i]->public_half;
     }
     memset(world.dek, 0xd5, sizeof(world.dek));
@@ -446,7 +446,7 @@ static void nobody_else_does(void **state)
     char id[32];
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     assert_non_null(strstr(err.text, "no key is at hand: it is sealed for archive key "));
-    good(sr_recovery_draw(&other, &err), &err);
+    good(sr_recovery_generate(&other, &err), &err);
     ring.recovery_private = other;
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     (void)snprintf(id, sizeof(id), "recovery key %016llx",

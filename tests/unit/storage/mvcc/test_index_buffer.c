@@ -212,7 +212,7 @@ static void compaction_waits_for_the_index(void **state)
     put_many(5, &seed);
     fixture_flush(&fixture);
     assert_true(sr_store_compaction_pending(fixture.store));
-    fixture_settle(&fixture);
+    fixture_finish_compaction(&fixture);
     assert_true(fixture.store->index_buffer.indexed >= 17);
     check_all();
     fixture_reopen(&fixture);
@@ -230,13 +230,13 @@ static void compacted_versions_stay_away(void **state)
         fixture_flush(&fixture);
         if (i % 3 == 0) {
             fixture_compact(&fixture, sr_store_revision(fixture.store) - 5);
-            fixture_settle(&fixture);
+            fixture_finish_compaction(&fixture);
         }
         fixture_reopen(&fixture);
         check_all();
     }
     fixture_compact(&fixture, sr_store_revision(fixture.store));
-    fixture_settle(&fixture);
+    fixture_finish_compaction(&fixture);
     sr_store_refresh(fixture.store);
     int live = 0;
     for (int i = 0; i < KEYS; i++) {

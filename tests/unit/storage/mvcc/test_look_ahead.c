@@ -51,7 +51,7 @@ static struct sr_buf batch_of(int first, int end)
 static void look_ahead(int first, int end)
 {
     struct sr_buf batch = batch_of(first, end);
-    sr_store_look_ahead(fixture.store, batch.data, batch.size);
+    sr_store_prefetch(fixture.store, batch.data, batch.size);
     sr_buf_close(&batch);
 }
 
@@ -87,7 +87,7 @@ static int64_t version_of(int number)
 
 static uint64_t found_ahead(void)
 {
-    return sr_counter_read(&sr_store_metrics(fixture.store)->found_ahead);
+    return sr_counter_read(&sr_store_metrics(fixture.store)->prefetch_lookups);
 }
 
 static void apply_takes_what_was_found_or_missed(void **state)
@@ -127,7 +127,7 @@ static void an_entry_that_never_comes_changes_nothing(void **state)
     (void)state;
     apply(0, 1);
     look_ahead(0, 5);
-    sr_store_look_ahead(fixture.store, (const uint8_t *)"no batch", 8);
+    sr_store_prefetch(fixture.store, (const uint8_t *)"no batch", 8);
     index_all(); /* it would wait for a view that was left open */
     assert_int_equal(sr_store_revision(fixture.store), 2);
     assert_int_equal(version_of(4), 0);
@@ -150,11 +150,11 @@ static void it_is_wanted_while_batches_search_much(void **state)
 {
     (void)state;
     apply(0, 1);
-    assert_false(sr_store_wants_look_ahead(fixture.store));
+    assert_false(sr_store_wants_prefetch(fixture.store));
     apply(0, 20);
-    assert_true(sr_store_wants_look_ahead(fixture.store));
+    assert_true(sr_store_wants_prefetch(fixture.store));
     apply(0, 20);
-    assert_false(sr_store_wants_look_ahead(fixture.store));
+    assert_false(sr_store_wants_prefetch(fixture.store));
 }
 
 int main(void)

@@ -130,7 +130,7 @@ static int64_t bytes_a_key(uint64_t *seed)
     for (int i = 0; i < 20; i++) {
         add_keys(&fixture, 500, 24, seed);
     }
-    assert_int_equal(sr_store_index_rest(fixture.store, NULL), SR_OK);
+    assert_int_equal(sr_store_drain_index_buffer(fixture.store, NULL), SR_OK);
     int64_t bytes = table_bytes(&fixture.store->lmdb);
     fixture_close(&fixture);
     return bytes / 10000;
@@ -154,7 +154,7 @@ static void a_large_index_keeps_up_between_flushes(void **state)
     fixture.options.index_buffer_entries_max = 8000;
     fixture_open(&fixture);
     add_keys(&fixture, 24000, SR_SHORT_NAME_BYTES_MAX, &seed);
-    assert_int_equal(sr_store_index_rest(fixture.store, NULL), SR_OK);
+    assert_int_equal(sr_store_drain_index_buffer(fixture.store, NULL), SR_OK);
     for (int i = 0; i < 4; i++) {
         add_keys(&fixture, 4000, SR_SHORT_NAME_BYTES_MAX, &seed);
         while (sr_store_has_work(fixture.store)) {

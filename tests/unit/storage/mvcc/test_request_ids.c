@@ -223,7 +223,7 @@ static size_t rows_on_disk(struct fixture *fixture)
 static void the_oldest_are_forgotten_first(void **state)
 {
     struct fixture *fixture = *state;
-    const uint64_t max = SR_REMEMBERED_REQUESTS_MAX;
+    const uint64_t max = SR_DEDUP_ENTRIES_MAX;
     apply_ids(fixture, 0, 1000);
     fixture_flush(fixture);
     apply_ids(fixture, 1000, max);
@@ -250,7 +250,7 @@ static void the_oldest_are_forgotten_first(void **state)
 static void what_is_remembered_survives_restarts(void **state)
 {
     struct fixture *fixture = *state;
-    const uint64_t max = SR_REMEMBERED_REQUESTS_MAX;
+    const uint64_t max = SR_DEDUP_ENTRIES_MAX;
     apply_ids(fixture, 0, max + 100);
     fixture_flush(fixture);
     fixture_reopen(fixture);
@@ -319,7 +319,7 @@ static bool takes_effect(struct fixture *fixture, uint64_t id)
 static void an_id_is_remembered_for_ten_minutes_however_many_come(void **state)
 {
     struct fixture *fixture = *state;
-    const uint64_t many = SR_REMEMBERED_REQUESTS_MAX * 2;
+    const uint64_t many = SR_DEDUP_ENTRIES_MAX * 2;
     act_at_four(fixture);
     assert_true(takes_effect(fixture, 0));
     apply_dated_ids(fixture, 1, many);

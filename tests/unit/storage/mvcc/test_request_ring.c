@@ -31,7 +31,7 @@ static void add(struct sr_requests *requests, uint64_t of)
 static uint64_t number_of(const struct sr_requests *requests, uint64_t of)
 {
     struct sr_request_name name = name_of(of);
-    const struct sr_remembered *fresh = NULL;
+    const struct sr_dedup_entry *fresh = NULL;
     uint64_t number = 0;
     return sr_request_ring_find(requests, &name, &number, &fresh) ? number : UINT64_MAX;
 }
@@ -41,7 +41,7 @@ static struct sr_requests *grown(int times)
 {
     struct sr_requests *requests = sr_request_ring_new((const uint8_t *)"a seed of 16 bytes");
     size_t size = requests->ring.size << times;
-    sr_request_ring_begin(requests, 1000);
+    sr_request_ring_start(requests, 1000);
     while (requests->ring.size < size) {
         add(requests, requests->next);
     }
@@ -52,7 +52,7 @@ static void growth_moves_only_a_few_at_once(void **state)
 {
     (void)state;
     struct sr_requests *requests = grown(4);
-    assert_in_range(requests->next - requests->former_end, 1, 16);
+    assert_in_range(requests->next - requests->old_end, 1, 16);
     sr_requests_free(requests);
 }
 
@@ -63,7 +63,7 @@ static void all_are_found_while_they_move_and_are_forgotten(void **state)
     while (requests->ring.size < 32768) {
         add(requests, requests->next);
         if (requests->next % 3 == 0) {
-            sr_request_ring_forget(requests);
+            sr_request_ring_evict(requests);
         }
         for (uint64_t i = 900; requests->next % 251 == 0 && i < requests->next + 100; i++) {
             bool is_kept = i >= requests->first && i < requests->next;
@@ -77,15 +77,15 @@ static void a_name_that_the_former_ring_forgot_can_come_again(void **state)
 {
     (void)state;
     struct sr_requests *requests = grown(1);
-    sr_request_ring_forget(requests);
+    sr_request_ring_evict(requests);
     assert_int_equal(number_of(requests, 1000), UINT64_MAX);
     add(requests, 1000);
     assert_int_equal(number_of(requests, 1000), requests->next - 1);
     while (requests->first < requests->next) {
-        sr_request_ring_forget(requests);
+        sr_request_ring_evict(requests);
     }
-    assert_null(requests->former.slots);
-    sr_request_ring_begin(requests, 5);
+    assert_null(requests->old.slots);
+    sr_request_ring_start(requests, 5);
     add(requests, 1000);
     assert_int_equal(number_of(requests, 1000), 5);
     sr_requests_free(requests);

@@ -70,7 +70,7 @@ static int scrub_by_pages(void)
     int status = SR_AGAIN;
 
     while (status == SR_AGAIN || status == SR_LIMIT) {
-        status = sr_scrub_slice(fixture.store, &scrub, 1, &bytes, &err);
+        status = sr_scrub_step(fixture.store, &scrub, 1, &bytes, &err);
     }
     return status;
 }
@@ -239,7 +239,7 @@ static void a_removed_link_is_found(void **state)
     fixture_change(&fixture, 0, (struct sr_bytes){key, sizeof(key)}, &(struct sr_bytes){key, 1});
     fixture_publish(&fixture);
     fixture_flush(&fixture);
-    fixture_ok(sr_store_index_rest(fixture.store, &err), &err);
+    fixture_ok(sr_store_drain_index_buffer(fixture.store, &err), &err);
     fixture_ok(scrub_by_pages(), &err);
     (void)sr_name_encrypt_links(lmdb->codec, (struct sr_bytes){key, sizeof(key)}, &links, row.bytes);
     memcpy(row.bytes, links.data, SR_LINK_BYTES);
@@ -287,7 +287,7 @@ static void a_pass_goes_on_through_writes_and_starts(void **state)
     for (int pass = 0; pass < 30; pass++) {
         struct sr_scrub scrub = {0};
         int status;
-        while ((status = sr_scrub_slice(fixture.store, &scrub, 1, &bytes, &err)) == SR_AGAIN) {
+        while ((status = sr_scrub_step(fixture.store, &scrub, 1, &bytes, &err)) == SR_AGAIN) {
             work(30);
             if (fixture_random(&seed) % 20 == 0) {
                 fixture_reopen(&fixture);

@@ -99,7 +99,7 @@ static void a_view_sees_whole_revisions_only(void **state)
     fixture_publish(&fixture);
     assert_string_equal(fixture_get(&fixture, "a", INT64_MAX), "v");
     /* A view stays at its revision, whatever happens beside it. */
-    fixture_settle(&fixture);
+    fixture_finish_compaction(&fixture);
     assert_int_equal(sr_view_revision(view), 2);
     fixture_ok(sr_view_get(view, sr_bytes_of("a"), INT64_MAX, &version, &err), &err);
     assert_int_equal(version.mod_revision, 2);
@@ -451,7 +451,7 @@ static void nothing_is_in_the_clear(void **state)
     fixture_publish(&fixture);
     fixture_put(&fixture, "/PLANTED-KEY-NAME", "PLANTED-VALUE-BYTES");
     fixture_compact(&fixture, 4);
-    fixture_settle(&fixture);
+    fixture_finish_compaction(&fixture);
     assert_true(file_contains("format"));
     assert_false(file_contains("PLANTED"));
     assert_false(file_contains("........"));

@@ -370,7 +370,7 @@ static void check_compacted(void)
 
     size_t index_buffer_max = fixture.store->options.index_buffer_entries_max;
 
-    fixture_settle(&fixture);
+    fixture_finish_compaction(&fixture);
     /* What a drain had written before a crash is counted twice until it is written again. */
     fixture.store->options.index_buffer_entries_max = 1;
     fixture_index(&fixture);
@@ -459,7 +459,7 @@ static void check_emptied(void)
     fixture_change(&fixture, 0, sr_bytes_of("last"), &(struct sr_bytes){0});
     fixture_publish(&fixture);
     fixture_compact(&fixture, sr_store_revision(fixture.store));
-    fixture_settle(&fixture);
+    fixture_finish_compaction(&fixture);
     assert_int_equal(fixture.store->lmdb.digests.sums[SR_DIGEST_LINK_COUNT], 0);
     assert_int_equal(sr_gauge_read(&sr_store_metrics(fixture.store)->keys), 1);
 }

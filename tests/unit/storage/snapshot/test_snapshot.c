@@ -238,8 +238,8 @@ static void a_state_is_the_same_on_the_other_side(void **state)
     fill(source, 9, 60);
     fill(&target, 9, 60);
     check_same_point(source, &target);
-    fixture_settle(&target);
-    fixture_settle(source);
+    fixture_finish_compaction(&target);
+    fixture_finish_compaction(source);
     check_same_content(source, &target);
     fixture_close(&target);
     stream_free(stream);
@@ -286,7 +286,7 @@ static void all_nodes_at_one_point_make_the_same_snapshot(void **state)
         fill(calm, seed, 160);
         fill(&busy, seed, 160);
         fixture_flush(calm);   /* whose compaction has its work before it */
-        fixture_settle(&busy); /* whose is done */
+        fixture_finish_compaction(&busy); /* whose is done */
         struct stream *a = stream_of(calm);
         struct stream *b = stream_of(&busy);
         check_same_stream(a, b);
@@ -320,7 +320,7 @@ static void the_point_stays_while_the_store_goes_on(void **state)
     /* Now compaction does what it could not. */
     int64_t keys = sr_gauge_read(&sr_store_metrics(source->store)->keys);
     (void)apply(source, put_text("k", "v"));
-    fixture_settle(source);
+    fixture_finish_compaction(source);
     assert_true(sr_gauge_read(&sr_store_metrics(source->store)->keys) < keys);
     stream_free(before);
     stream_free(during);
@@ -338,7 +338,7 @@ static void a_reader_does_not_pin_for_ever(void **state)
     fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
     source->store->pins->since_ns -= ((uint64_t)SR_SNAPSHOT_PIN_MS_MAX + 1) * 1000000u;
     (void)apply(source, compact(sr_store_revision(source->store)));
-    fixture_settle(source);
+    fixture_finish_compaction(source);
     assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
     assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
     sr_snapshot_reader_close(reader);

@@ -91,7 +91,7 @@ static inline int teardown(void **state)
     sr_store_close(fixture->store);
     sr_keyring_close(fixture->keyring);
     commands_reset();
-    return sr_copy_remove(fixture->dir, NULL);
+    return sr_tree_remove(fixture->dir, NULL);
 }
 
 #define subjects_test(function) cmocka_unit_test_setup_teardown(function, setup, teardown)

@@ -175,7 +175,7 @@ static void a_large_delete_is_one_revision(void **state)
         assert_memory_equal(response->prev_kvs[i]->value.data, key, strlen(key));
     }
     assert_int_equal(read_range(fixture, range_request("k", "l"))->count, 200);
-    fixture_settle(fixture);
+    fixture_finish_compaction(fixture);
     assert_int_equal(read_range(fixture, range_request("k", "l"))->count, 200);
 }
 
@@ -194,7 +194,7 @@ static void compaction_has_its_bounds(void **state)
     apply_fails(fixture, compact(2), SR_API_COMPACTED);
     apply_fails(fixture, compact(5), SR_API_FUTURE_REVISION);
     assert_int_equal(applied(fixture, compact(4)), 4);
-    fixture_settle(fixture);
+    fixture_finish_compaction(fixture);
     assert_int_equal(read_range(fixture, range_request("a", "z"))->count, 3);
 }
 
@@ -283,7 +283,7 @@ static void what_is_no_command_has_no_effect(void **state)
     assert_int_equal(outcomes.count, 2);
     assert_string_equal(pair_of(fixture, "k"), "k=v 2/2/1");
     assert_string_equal(pair_of(fixture, "l"), "l=w 3/3/1");
-    assert_int_equal(sr_counter_read(&sr_store_metrics(fixture->store)->passed_over), 4);
+    assert_int_equal(sr_counter_read(&sr_store_metrics(fixture->store)->apply_skipped), 4);
     sr_store_state_hash(fixture->store, with, &revision, &index);
 
     commands_teardown(state);
@@ -315,7 +315,7 @@ static void an_entry_that_is_no_batch_has_no_effect(void **state)
     assert_int_equal(enter(fixture, COMMANDS_TERM, batch.data, batch.size - 1), SR_OK);
     assert_int_equal(enter(fixture, COMMANDS_TERM + 1, batch.data, batch.size), SR_OK);
     assert_string_equal(pair_of(fixture, "k"), "none");
-    assert_int_equal(sr_counter_read(&sr_store_metrics(fixture->store)->passed_over), 4);
+    assert_int_equal(sr_counter_read(&sr_store_metrics(fixture->store)->apply_skipped), 4);
     sr_store_point(fixture->store, &point);
     assert_int_equal(point.index, 4);
     assert_int_equal(point.term, COMMANDS_TERM + 1);

@@ -56,7 +56,7 @@ static void each_command_has_its_entry(void **state)
     assert_entries(audit_on(), "");
     assert_entries(with_id(put_text("a", "secret"), 1), "put ok p:a ");
     assert_entries(with_id(put_text("a", "secret"), 1), "");
-    assert_entries(under(put_text("a", "secret"), 9), "put LEASE_NOT_FOUND p:a ");
+    assert_entries(under_lease(put_text("a", "secret"), 9), "put LEASE_NOT_FOUND p:a ");
     Etcdserverpb__TxnRequest *request = when(txn_request(), compare_value("a", 0, "other"));
     then(request, op_put(put_request("not-this", "secret")));
     otherwise(request, op_txn(then(txn_request(), op_range(range_request("b", "c")))));
@@ -66,7 +66,7 @@ static void each_command_has_its_entry(void **state)
     assert_entries(with_id(with_previous, 2), "delete_range ok r:a b d:a b ");
     assert_entries(with_previous, "repeated ok first_revision=4 ");
     assert_entries(grant(26, 60), "lease.grant ok TTL=60 ID=1a ");
-    applied(*state, under(put_text("l", ""), 26));
+    applied(*state, under_lease(put_text("l", ""), 26));
     assert_entries(expire(26, 1, COMMANDS_TERM), "lease.expire ok id=1a number=1 term=5 d:l ");
     assert_entries(expire(26, 1, COMMANDS_TERM), "");
     assert_entries(init_backup(7), "offsite.init ok ");
@@ -120,7 +120,7 @@ static void no_key_of_a_large_lease_is_left_out(void **state)
     applied(*state, audit_on());
     applied(*state, grant(1, 60));
     for (unsigned i = 0; i < 200; i++) {
-        applied(*state, under(put_long(i), 1));
+        applied(*state, under_lease(put_long(i), 1));
     }
     const char *text = entries_of(*state, revoke_lease(1));
     assert_non_null(strstr(text, "lease.revoke.continued ok"));
@@ -136,7 +136,7 @@ static void a_failed_transaction_names_every_key_that_it_observed(void **state)
     applied(*state, audit_on());
     Etcdserverpb__TxnRequest *failing = txn_request();
     for (unsigned i = 0; i < 100; i++) {
-        then(failing, op_put(under(put_long(i), 1)->put));
+        then(failing, op_put(under_lease(put_long(i), 1)->put));
     }
     then(failing, op_txn(when(txn_request(), compare_value("record", 0, "guess"))));
     const char *text = entries_of(*state, txn(failing));
@@ -191,7 +191,7 @@ static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t n
 {
     struct sr_buf mark = {0};
     struct sr_err err = {0};
-    fixture_ok(sr_audit_mark_expired(fixture->store, now_ms, 1000, UINT64_MAX, &mark, &err), &err);
+    fixture_ok(sr_audit_sign_prune_record(fixture->store, now_ms, 1000, UINT64_MAX, &mark, &err), &err);
     applied(fixture, pruning(&mark, member_id));
     return sr_store_audit_span(fixture->store).base.number;
 }
@@ -221,11 +221,11 @@ static void pruning_takes_two_clocks_and_our_key(void **state)
     assert_int_equal(prune_at(fixture, 1, 999999), 0);
 
     struct sr_audit_link link = sr_store_audit_span(fixture->store).head;
-    assert_int_equal(sr_audit_mark_sign(&link, fixture_master_key, &mark, NULL), SR_OK);
+    assert_int_equal(sr_audit_prune_record_sign(&link, fixture_master_key, &mark, NULL), SR_OK);
     assert_entries(pruning(&mark, 2), "");
     link.hash[0] ^= 1;
     assert_int_equal(sr_store_backup_secret(fixture->store, &secret, NULL), SR_OK);
-    assert_int_equal(sr_audit_mark_sign(&link, secret->signing_seed, &mark, NULL), SR_OK);
+    assert_int_equal(sr_audit_prune_record_sign(&link, secret->signing_seed, &mark, NULL), SR_OK);
     sr_backup_secret_free(secret);
     assert_entries(pruning(&mark, 2), "");
 
@@ -240,7 +240,7 @@ static void pruning_takes_two_clocks_and_our_key(void **state)
 static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 {
     struct sr_buf mark = {0};
-    assert_int_equal(sr_audit_mark_expired(fixture->store, 999999, 1000, last, &mark, NULL), SR_OK);
+    assert_int_equal(sr_audit_sign_prune_record(fixture->store, 999999, 1000, last, &mark, NULL), SR_OK);
     Strongroom__Command *command = pruning(&mark, 1);
     command->audit->change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     command->audit->move->newest_ms = last;
@@ -250,9 +250,9 @@ static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 static uint64_t expired_until(struct fixture *fixture)
 {
     Strongroom__V1__AuditState *record = sr_store_audit(fixture->store);
-    struct sr_audit_mark mark = {0};
+    struct sr_audit_prune_record mark = {0};
     if (record->expiry_record.len > 0) {
-        assert_int_equal(sr_audit_mark_open(record->expiry_record, &mark, NULL), SR_OK);
+        assert_int_equal(sr_audit_prune_record_open(record->expiry_record, &mark, NULL), SR_OK);
     }
     sr_audit_state_free(record);
     return mark.base.number;

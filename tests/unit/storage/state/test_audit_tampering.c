@@ -47,7 +47,7 @@ static int setup(void **state)
     for (size_t i = 0; i < BLOCKS; i++) {
         assert_true(sr_audit_block_read(&reader, &blocks[i]));
     }
-    return sr_audit_prove(fixture->store, 1000, &proof, &err);
+    return sr_audit_sign_checkpoint(fixture->store, 1000, &proof, &err);
 }
 
 static int teardown(void **state)
@@ -179,13 +179,13 @@ static int verify_signed(struct sr_audit_span span, const struct sr_bytes *rows,
     struct sr_buf document = {0};
     struct sr_buf mark = {0};
     assert_true(span.base.number == 0 ||
-                sr_audit_mark_sign(&span.base, fixture_master_key, &mark, err) == SR_OK);
+                sr_audit_prune_record_sign(&span.base, fixture_master_key, &mark, err) == SR_OK);
     link.number = span.head.number;
     link.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, span.head.hash};
     said.links = (Strongroom__V1__AuditLink *[]){&link};
     said.n_links = 1;
     said.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
-    fixture_ok(sr_audit_proof_sign(&said, fixture_master_key, &document, err), err);
+    fixture_ok(sr_audit_checkpoint_sign(&said, fixture_master_key, &document, err), err);
     int status = verify(&document, rows, witness, err);
     sr_buf_close(&document);
     sr_buf_close(&mark);
@@ -276,7 +276,7 @@ static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind k
     uint64_t bytes = 0;
     int status = SR_AGAIN;
     while (status == SR_AGAIN) {
-        status = sr_scrub_slice(store, &scrub, slice_bytes, &bytes, err);
+        status = sr_scrub_step(store, &scrub, slice_bytes, &bytes, err);
     }
     assert_int_equal(atomic_exchange(&store->failed, false), status != SR_OK);
     store->failure.status = SR_OK;

@@ -13,9 +13,9 @@ static void there_is_no_record_at_first(void **state)
 {
     struct fixture *fixture = *state;
     assert_membership(fixture, "epoch 0:");
-    apply_fails(fixture, add_member(unjoined_member(4, true)), SR_API_CLUSTER_UNKNOWN);
-    apply_fails(fixture, remove_member(1), SR_API_CLUSTER_UNKNOWN);
-    apply_fails(fixture, raise_alarm(1, CORRUPT), SR_API_CLUSTER_UNKNOWN);
+    apply_fails(fixture, add_member(unjoined_member(4, true)), SR_API_MEMBERSHIP_UNKNOWN);
+    apply_fails(fixture, remove_member(1), SR_API_MEMBERSHIP_UNKNOWN);
+    apply_fails(fixture, raise_alarm(1, CORRUPT), SR_API_MEMBERSHIP_UNKNOWN);
     applied(fixture, init_voters(3));
     assert_membership(fixture, "epoch 1: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2");
 }
@@ -24,7 +24,7 @@ static void only_the_first_init_counts(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
-    apply_fails(fixture, init_voters(5), SR_API_CLUSTER_CHANGED);
+    apply_fails(fixture, init_voters(5), SR_API_MEMBERSHIP_CHANGED);
     assert_membership(fixture, "epoch 1: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2");
 }
 
@@ -54,9 +54,9 @@ static void a_change_at_another_epoch_has_no_effect(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
-    apply_fails(fixture, expecting(remove_member(3), 2), SR_API_CLUSTER_CHANGED);
+    apply_fails(fixture, expecting(remove_member(3), 2), SR_API_MEMBERSHIP_CHANGED);
     applied(fixture, expecting(remove_member(3), 1));
-    apply_fails(fixture, expecting(remove_member(2), 1), SR_API_CLUSTER_CHANGED);
+    apply_fails(fixture, expecting(remove_member(2), 1), SR_API_MEMBERSHIP_CHANGED);
     assert_membership(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2; removed 3");
 }
 
@@ -264,9 +264,9 @@ static void a_member_has_one_data_directory_for_ever(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
-    assert_int_equal(sr_store_cluster_level(fixture->store), 2);
+    assert_int_equal(sr_store_required_feature_level(fixture->store), 2);
     applied(fixture, publish_member(with_incarnation(member(2, "b", true, 4), 7)));
-    assert_int_equal(sr_store_cluster_level(fixture->store), 4);
+    assert_int_equal(sr_store_required_feature_level(fixture->store), 4);
     apply_fails(fixture, publish_member(with_incarnation(member(2, "b", true, 4), 8)),
                 SR_API_MEMBER_CLAIMED);
     applied(fixture, publish_member(member(2, "d", true, 4))); /* one that does not say */
@@ -292,11 +292,11 @@ static void who_leaves_can_still_be_found(void **state)
     applied(fixture, init_voters(3));
     applied(fixture, add_member(unjoined_member(4, true)));
     applied(fixture, remove_member(1));
-    assert_int_equal(sr_store_cluster_level(fixture->store), 2);
+    assert_int_equal(sr_store_required_feature_level(fixture->store), 2);
     applied(fixture, remove_and_keep(4)); /* it has never had a vote */
-    assert_int_equal(sr_store_cluster_level(fixture->store), 2);
+    assert_int_equal(sr_store_required_feature_level(fixture->store), 2);
     applied(fixture, remove_and_keep(3));
-    assert_int_equal(sr_store_cluster_level(fixture->store), 4);
+    assert_int_equal(sr_store_required_feature_level(fixture->store), 4);
     Etcdserverpb__MemberRemoveResponse *response =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
     assert_int_equal(response->n_members, 1);

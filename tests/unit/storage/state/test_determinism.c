@@ -130,7 +130,7 @@ static void two_nodes_agree_after_every_entry(void **state)
         }
     }
     assert_true(sr_store_revision(calm.store) > ENTRIES / 2);
-    fixture_settle(&busy);
+    fixture_finish_compaction(&busy);
     check_same_content(&calm, &busy);
     fixture_close(&calm);
     fixture_close(&busy);

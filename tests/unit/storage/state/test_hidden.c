@@ -34,18 +34,18 @@ static const char *events(struct fixture *fixture)
 {
     static char text[256];
     struct sr_view *view = NULL;
-    struct sr_feed_event event;
+    struct sr_watch_event event;
     struct sr_err err = {0};
     size_t work = SIZE_MAX;
     size_t size = 0;
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    struct sr_feed *feed = sr_feed_open(view, (struct sr_event_position){1, 0}, NULL);
-    while (sr_feed_next(feed, &work, &event, &err) == SR_OK) {
+    struct sr_event_iter *feed = sr_event_iter_open(view, (struct sr_event_position){1, 0}, NULL);
+    while (sr_event_iter_next(feed, &work, &event, &err) == SR_OK) {
         size += (size_t)snprintf(text + size, sizeof(text) - size, "%c%.*s@%d ",
                                  event.is_delete ? '-' : '+', (int)event.key.size, event.key.data,
                                  (int)event.revision);
     }
-    sr_feed_close(feed);
+    sr_event_iter_close(feed);
     sr_view_close(view);
     return text;
 }
@@ -102,7 +102,7 @@ static void test_a_lease_does_not_list_hidden_records_but_deletes_them(void **st
     struct fixture *fixture = *state;
     applied(fixture, grant(1, 60));
     size_t without_keys = lease_answer_size(fixture, 1);
-    applied(fixture, sealed(fixture, under(put_text("p/1/leased", "v"), 1)));
+    applied(fixture, sealed(fixture, under_lease(put_text("p/1/leased", "v"), 1)));
     assert_true(lease_answer_size(fixture, 1) > without_keys);
     put_subjects(fixture, 1, 1);
     applied(fixture, hide("p/1/"));

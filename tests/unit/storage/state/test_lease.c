@@ -18,7 +18,7 @@ static const char *keys_of(struct fixture *fixture, int64_t lease, size_t max)
     while (rc == SR_AGAIN) {
         struct sr_view *view = NULL;
         fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-        rc = sr_lease_search_go_on(&search, view, max, &err);
+        rc = sr_lease_search_step(&search, view, max, &err);
         sr_view_close(view);
     }
     fixture_ok(rc, &err);
@@ -38,16 +38,16 @@ static const char *keys_of(struct fixture *fixture, int64_t lease, size_t max)
 static void a_lease_takes_its_keys_along(void **state)
 {
     struct fixture *fixture = *state;
-    apply_fails(fixture, under(put_text("a", "1"), 7), SR_API_LEASE_NOT_FOUND);
+    apply_fails(fixture, under_lease(put_text("a", "1"), 7), SR_API_LEASE_NOT_FOUND);
     assert_int_equal(applied(fixture, grant(7, 60)), 1); /* makes no revision */
     const Etcdserverpb__LeaseGrantResponse *granted =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__lease_grant_response__descriptor);
     assert_int_equal(granted->id, 7);
     assert_int_equal(granted->ttl, 60);
     apply_fails(fixture, grant(7, 60), SR_API_LEASE_EXISTS);
-    applied(fixture, under(put_text("c", "1"), 7));
-    applied(fixture, under(put_text("a", "1"), 7));
-    applied(fixture, under(put_text("b", "1"), 7));
+    applied(fixture, under_lease(put_text("c", "1"), 7));
+    applied(fixture, under_lease(put_text("a", "1"), 7));
+    applied(fixture, under_lease(put_text("b", "1"), 7));
     applied(fixture, put_text("d", "1"));
     assert_string_equal(keys_of(fixture, 7, 100), "a b c ");
     int64_t before = sr_store_revision(fixture->store);
@@ -75,17 +75,17 @@ static void a_key_has_the_lease_of_its_last_put(void **state)
     struct fixture *fixture = *state;
     applied(fixture, grant(1, 60));
     applied(fixture, grant(2, 60));
-    applied(fixture, under(put_text("k", "1"), 1));
-    applied(fixture, under(put_text("l", "1"), 1));
+    applied(fixture, under_lease(put_text("k", "1"), 1));
+    applied(fixture, under_lease(put_text("l", "1"), 1));
     fixture_flush(fixture);
-    applied(fixture, under(put_text("k", "2"), 2));
+    applied(fixture, under_lease(put_text("k", "2"), 2));
     assert_string_equal(keys_of(fixture, 1, 1), "l ");
     assert_string_equal(keys_of(fixture, 2, 1), "k ");
     Strongroom__Command *same = put_text("k", "3");
     same->put->ignore_lease = true;
     applied(fixture, same);
     assert_string_equal(keys_of(fixture, 2, 1), "k ");
-    applied(fixture, txn(then(txn_request(), op_put(under(put_text("k", "4"), 1)->put))));
+    applied(fixture, txn(then(txn_request(), op_put(under_lease(put_text("k", "4"), 1)->put))));
     assert_string_equal(keys_of(fixture, 1, 1), "k l ");
     fixture_flush(fixture);
     applied(fixture, put_text("k", "5")); /* under none */
@@ -101,7 +101,7 @@ static void a_lease_ends_only_in_the_term_in_which_it_ran_out(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, grant(9, 60));
-    applied(fixture, under(put_text("k", "1"), 9));
+    applied(fixture, under_lease(put_text("k", "1"), 9));
     applied(fixture, expire(9, 1, COMMANDS_TERM - 1));
     applied(fixture, expire(9, 2, COMMANDS_TERM));
     applied(fixture, expire(8, 1, COMMANDS_TERM));
@@ -242,7 +242,7 @@ static Strongroom__Command *put_one(int64_t number)
 {
     char key[32];
     (void)snprintf(key, sizeof(key), "key of %lld", (long long)number);
-    return under(put_text(key, "value"), number * 7919);
+    return under_lease(put_text(key, "value"), number * 7919);
 }
 
 static Strongroom__Command *expire_one(int64_t number)
@@ -342,10 +342,10 @@ static void take_step(struct fixture *fixture, struct model *model, uint64_t *se
         break;
     default:
         if (lease == 0 || model->has_lease[lease]) {
-            applied(fixture, under(put_text(name_of(key), "v"), lease));
+            applied(fixture, under_lease(put_text(name_of(key), "v"), lease));
             model->lease_of[key] = lease;
         } else {
-            apply_fails(fixture, under(put_text(name_of(key), "v"), lease), SR_API_LEASE_NOT_FOUND);
+            apply_fails(fixture, under_lease(put_text(name_of(key), "v"), lease), SR_API_LEASE_NOT_FOUND);
         }
         break;
     }
@@ -370,7 +370,7 @@ static void leases_and_keys_are_as_in_a_model(void **state)
         }
         if (i % 500 == 499) {
             applied(&fixture, compact(sr_store_revision(fixture.store)));
-            fixture_settle(&fixture);
+            fixture_finish_compaction(&fixture);
             fixture_reopen(&fixture);
         }
         for (int64_t lease = 1; lease <= LEASES; lease++) {

@@ -38,7 +38,7 @@ static enum sr_api_error error_of(struct fixture *fixture,
 {
     Etcdserverpb__RangeResponse *response = NULL;
     int64_t revision = 0;
-    return read_sliced(fixture, request, 1000, &response, &revision);
+    return read_batched(fixture, request, 1000, &response, &revision);
 }
 
 /* Revisions 2 to 8; a, b, c, d live. By mod: d c a b; by create: c a b d; by version: b and d
@@ -109,7 +109,7 @@ static void revisions_are_readable_between_compaction_and_now(void **state)
         assert_string_equal(keys_of(fixture, request), "a b c d gone /5");
         request->revision = -7;
         assert_string_equal(keys_of(fixture, request), "a b c d /4");
-        fixture_settle(fixture);
+        fixture_finish_compaction(fixture);
     }
 }
 
@@ -400,7 +400,7 @@ static void a_range_overtaken_by_compaction(void **state)
     }
     applied(fixture, del(delete_request("b", "d")));
     applied(fixture, compact(11));
-    fixture_settle(fixture);
+    fixture_finish_compaction(fixture);
     assert_int_equal(step(fixture, old, &error), SR_INVALID);
     assert_int_equal(error, SR_API_COMPACTED);
     assert_string_equal(finish(fixture, latest), "a d /2"); /* begun again */
@@ -532,7 +532,7 @@ static void any_request_is_answered_as_the_model_says(void **state)
         Etcdserverpb__RangeResponse *response = NULL;
         int64_t revision = 0;
         size_t slice = 1 + fixture_random(&seed) % 70;
-        assert_int_equal(read_sliced(fixture, request, slice, &response, &revision), SR_API_NONE);
+        assert_int_equal(read_batched(fixture, request, slice, &response, &revision), SR_API_NONE);
         assert_string_equal(keys_text(response), model_answer(live, count, request));
     }
 }

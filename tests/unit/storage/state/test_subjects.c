@@ -93,7 +93,7 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
     struct sr_snapshot_chunk chunk = {0};
     struct sr_err err = {0};
     static char dir[128];
-    for (unsigned i = 0; i <= SR_SUBJECT_PIECE_ROWS; i += 128) {
+    for (unsigned i = 0; i <= SR_SUBJECT_CHUNK_ROWS; i += 128) {
         put_subjects(fixture, i, 128);
     }
     applied(fixture, erase("p/1/"));
@@ -122,7 +122,7 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
     fixture->options.dir = dir;
     fixture_reopen(fixture);
     assert_int_equal(read_range(fixture, range_request("p", "q"))->n_kvs,
-                     SR_SUBJECT_PIECE_ROWS + 127);
+                     SR_SUBJECT_CHUNK_ROWS + 127);
 }
 
 static void test_a_value_that_does_not_open_stops_no_node(void **state)

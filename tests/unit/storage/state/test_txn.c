@@ -24,7 +24,7 @@ static bool holds(struct fixture *fixture, Etcdserverpb__Compare *compare)
     for (size_t slice = 1; slice < 1000; slice *= 10) {
         Etcdserverpb__TxnResponse *response = NULL;
         int64_t read_revision = 0;
-        assert_int_equal(read_txn_sliced(fixture, request, slice, &response, &read_revision),
+        assert_int_equal(read_txn_batched(fixture, request, slice, &response, &read_revision),
                          SR_API_NONE);
         assert_int_equal(response->succeeded, by_log);
         assert_int_equal(read_revision, revision);
@@ -234,7 +234,7 @@ static void deletes_inside(void **state)
     assert_int_equal(response->responses[3]->response_range->count, 0);
     /* Nothing left: no revision. */
     assert_int_equal(applied(fixture, txn(request)), 4);
-    fixture_settle(fixture);
+    fixture_finish_compaction(fixture);
     assert_string_equal(pair_of(fixture, "a"), "none");
 }
 
@@ -348,7 +348,7 @@ static void reading_transactions_need_no_log(void **state)
     int64_t revision = 0;
     request->success[0]->request_range->revision = 4;
     request->n_compare = 0;
-    assert_int_equal(read_txn_sliced(fixture, request, 1, &ignored, &revision),
+    assert_int_equal(read_txn_batched(fixture, request, 1, &ignored, &revision),
                      SR_API_FUTURE_REVISION);
 }
 
@@ -430,7 +430,7 @@ static void answers_have_their_limit(void **state)
     }
     Etcdserverpb__TxnResponse *ignored = NULL;
     int64_t revision = 0;
-    assert_int_equal(read_txn_sliced(fixture, reads, 1000, &ignored, &revision),
+    assert_int_equal(read_txn_batched(fixture, reads, 1000, &ignored, &revision),
                      SR_API_RESPONSE_TOO_LARGE);
     apply_fails(fixture, txn(then(txn_request(), op_txn(reads))), SR_API_RESPONSE_TOO_LARGE);
 
@@ -492,7 +492,7 @@ static void what_a_transaction_looks_at_is_the_same_on_all_nodes(void **state)
         if (round == 0) {
             fixture_flush(fixture);
         } else {
-            fixture_settle(fixture);
+            fixture_finish_compaction(fixture);
         }
     }
 }

@@ -403,7 +403,7 @@ static void random_commands_do_what_the_model_does(void **state)
             sr_arena_reset(&commands_arena);
         }
         if (below(&seed, 500) == 0) {
-            fixture_settle(fixture);
+            fixture_finish_compaction(fixture);
             fixture_reopen(fixture);
         }
     }

@@ -22,7 +22,7 @@ static struct sr_access *access_of(struct fixture *fixture)
         access = NULL;
         return NULL;
     }
-    (void)sr_access_catch_up(access, fixture->store);
+    (void)sr_access_refresh(access, fixture->store);
     return access;
 }
 
@@ -39,7 +39,7 @@ static void configure(struct fixture *fixture)
     applied(fixture, grant_role("root", "root"));
     applied(fixture, add_user("anna", "hash"));
     applied(fixture, add_role("care"));
-    applied(fixture, give("care", READWRITE, "a", "c"));
+    applied(fixture, grant_permission("care", READWRITE, "a", "c"));
     applied(fixture, grant_role("anna", "care"));
     applied(fixture, enable_auth());
 }
@@ -65,11 +65,11 @@ static void changes_are_checked_as_in_etcd(void **state)
     applied(fixture, add_role("care"));
     apply_fails(fixture, add_role("care"), SR_API_ROLE_EXISTS);
     apply_fails(fixture, delete_role("none"), SR_API_ROLE_NOT_FOUND);
-    apply_fails(fixture, give("none", READ, "a", ""), SR_API_ROLE_NOT_FOUND);
-    apply_fails(fixture, give("care", READ, "", ""), SR_API_INVALID_AUTH_MANAGEMENT);
-    apply_fails(fixture, give("care", READ, "b", "a"), SR_API_INVALID_AUTH_MANAGEMENT);
-    apply_fails(fixture, give("care", 3, "a", "b"), SR_API_INVALID_AUTH_MANAGEMENT);
-    apply_fails(fixture, withdraw("care", "a", ""), SR_API_PERMISSION_NOT_GRANTED);
+    apply_fails(fixture, grant_permission("none", READ, "a", ""), SR_API_ROLE_NOT_FOUND);
+    apply_fails(fixture, grant_permission("care", READ, "", ""), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, grant_permission("care", READ, "b", "a"), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, grant_permission("care", 3, "a", "b"), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, revoke_permission("care", "a", ""), SR_API_PERMISSION_NOT_GRANTED);
     applied(fixture, enable_auth());
     applied(fixture, as("root", enable_auth()));
     apply_fails(fixture, as("root", delete_user("root")), SR_API_INVALID_AUTH_MANAGEMENT);
@@ -116,17 +116,17 @@ static void permissions_are_replaced_and_taken_one_by_one(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, add_role("r"));
-    applied(fixture, give("r", READ, "b", ""));
-    applied(fixture, give("r", READ, "a", "z"));
-    applied(fixture, give("r", READ, "a", ""));
-    applied(fixture, give("r", WRITE, "a", "z"));
+    applied(fixture, grant_permission("r", READ, "b", ""));
+    applied(fixture, grant_permission("r", READ, "a", "z"));
+    applied(fixture, grant_permission("r", READ, "a", ""));
+    applied(fixture, grant_permission("r", WRITE, "a", "z"));
     const Strongroom__Role *role = sr_access_role(access_of(fixture), "r");
     assert_int_equal(role->n_permissions, 3);
     assert_int_equal(role->permissions[0]->range_end.len, 0);
     assert_int_equal(role->permissions[1]->permtype, WRITE);
     assert_int_equal(role->permissions[2]->key.data[0], 'b');
-    apply_fails(fixture, withdraw("r", "a", "y"), SR_API_PERMISSION_NOT_GRANTED);
-    applied(fixture, withdraw("r", "a", "z"));
+    apply_fails(fixture, revoke_permission("r", "a", "y"), SR_API_PERMISSION_NOT_GRANTED);
+    applied(fixture, revoke_permission("r", "a", "z"));
     assert_int_equal(sr_access_role(access_of(fixture), "r")->n_permissions, 2);
 }
 
@@ -143,10 +143,10 @@ static void all_users_together_are_bounded(void **state)
     applied(fixture, add_role("r"));
     for (int i = 0; i < 3; i++) {
         key[0]++;
-        applied(fixture, give("r", READ, key, ""));
+        applied(fixture, grant_permission("r", READ, key, ""));
     }
     key[0]++;
-    apply_fails(fixture, give("r", READ, key, ""), SR_API_USERS_FULL);
+    apply_fails(fixture, grant_permission("r", READ, key, ""), SR_API_USERS_FULL);
     assert_int_equal(sr_access_role(access_of(fixture), "r")->n_permissions, 3);
     applied(fixture, delete_role("r"));
 }
@@ -171,7 +171,7 @@ static void commands_are_refused_where_they_are_in_the_log(void **state)
     struct sr_buf batch = {0};
     struct sr_err err = {0};
     batch_add(&batch, as("anna", put_text("b", "1")));
-    batch_add(&batch, as("root", withdraw("care", "a", "c")));
+    batch_add(&batch, as("root", revoke_permission("care", "a", "c")));
     batch_add(&batch, as("anna", put_text("b", "2")));
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
     sr_buf_close(&batch);
@@ -230,8 +230,8 @@ static void transactions_are_checked_whole(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
-    applied(fixture, as("root", give("care", READ, "r", "")));
-    applied(fixture, as("root", give("care", WRITE, "w", "")));
+    applied(fixture, as("root", grant_permission("care", READ, "r", "")));
+    applied(fixture, as("root", grant_permission("care", WRITE, "w", "")));
     Etcdserverpb__RequestOp *read = op_range(range_request("r", ""));
     Etcdserverpb__RequestOp *write = op_put(put_request("w", ""));
     Etcdserverpb__RequestOp *bad_read = op_range(range_request("w", ""));
@@ -306,7 +306,7 @@ static void the_oldest_sessions_make_room(void **state)
     uint64_t anna = sr_access_user(access_of(fixture), "anna")->password_revision;
     uint64_t root = sr_access_user(access_of(fixture), "root")->password_revision;
     applied(fixture, log_in("root", root, 1000000));
-    for (uint64_t i = 0; i <= SR_SESSIONS_OF_USER_MAX; i++) {
+    for (uint64_t i = 0; i <= SR_SESSIONS_PER_USER_MAX; i++) {
         applied(fixture, log_in("anna", anna, i));
     }
     assert_null(session_of(fixture, 0));

@@ -201,7 +201,7 @@ static inline int memory_look(struct sr_target *target, const char *name,
 }
 
 static inline int memory_get(struct sr_target *target, const char *name, uint64_t offset,
-                             uint64_t size, sr_target_take_cb take, void *arg, struct sr_err *err)
+                             uint64_t size, sr_target_data_cb take, void *arg, struct sr_err *err)
 {
     struct memory_object *object = NULL;
     int status = memory_look(target, name, &object, err);

@@ -93,7 +93,7 @@ static int place_put_finish(struct sr_target_put *put, struct sr_target_object *
 }
 
 static int place_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-                     sr_target_take_cb take, void *arg, struct sr_err *err)
+                     sr_target_data_cb take, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
     (void)target;

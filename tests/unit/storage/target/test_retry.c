@@ -43,7 +43,7 @@ static void test_answers(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct sr_verdict verdict = sr_retry_response(cases[i].http_status, cases[i].code);
+        struct sr_retry_decision verdict = sr_retry_response(cases[i].http_status, cases[i].code);
         assert_int_equal(verdict.status, cases[i].status);
         assert_int_equal(verdict.retry, cases[i].retry);
         assert_false(verdict.credentials);
@@ -56,7 +56,7 @@ static void test_answers_about_credentials(void **state)
                                         "SignatureDoesNotMatch", "AccessDenied"};
     (void)state;
     for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
-        struct sr_verdict verdict = sr_retry_response(403, codes[i]);
+        struct sr_retry_decision verdict = sr_retry_response(403, codes[i]);
         assert_int_equal(verdict.status, SR_REJECTED);
         assert_true(verdict.retry && verdict.credentials);
     }
