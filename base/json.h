@@ -14,7 +14,7 @@
 struct sr_json {
     struct sr_buf *out; /* borrowed */
     bool comma;         /* the next value needs one */
-    const char *indent;  /* begin the next value on a new line, after this; NULL: do not */
+    const char *indent; /* begin the next value on a new line, after this; NULL: do not */
 };
 
 /* In all of these functions @name is the name of the value, or NULL inside an array. @bracket is

@@ -70,7 +70,8 @@ static json_t *load_tree(struct sr_bytes text, json_error_t *ret_error)
 }
 
 /* A number that is too large ends where @error says. Read @text again with the stand-in there. */
-static void load_with_placeholder(struct sr_bytes text, struct sr_json_tree *tree, json_error_t *error)
+static void load_with_placeholder(struct sr_bytes text, struct sr_json_tree *tree,
+                                  json_error_t *error)
 {
     size_t end = (size_t)error->position;
     size_t begin = end;

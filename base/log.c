@@ -27,7 +27,7 @@
 #include "base/thread.h"
 
 #define LINES_WAITING_MAX 4096
-#define FLUSH_TIMEOUT_MS     1000
+#define FLUSH_TIMEOUT_MS  1000
 
 static struct {
     _Atomic enum sr_log_level level;
@@ -161,7 +161,8 @@ void sr_log_flush(void)
     }
 }
 
-void sr_log(enum sr_log_level level, const char *component, const char *message, const char *fields, ...)
+void sr_log(enum sr_log_level level, const char *component, const char *message, const char *fields,
+            ...)
 {
     if (!sr_log_enabled(level)) {
         return;

@@ -28,11 +28,12 @@ void sr_log_flush(void);
 bool sr_log_enabled(enum sr_log_level level);
 
 /* sr_log(SR_LOG_WARN, "peer", "link lost", "member=%s reason=\"%s\"", name, reason);
- * @component is the module, @message a fixed phrase, @fields (may be "") a printf format of key=value
- * pairs with spaces between them. Arguments are escaped, so that none can end its value or begin
- * another. When this returns, a line of SR_LOG_FATAL is written, unless nobody reads the log. */
-void sr_log(enum sr_log_level level, const char *component, const char *message, const char *fields, ...)
-    __attribute__((format(printf, 4, 5)));
+ * @component is the module, @message a fixed phrase, @fields (may be "") a printf format of
+ * key=value pairs with spaces between them. Arguments are escaped, so that none can end its value
+ * or begin another. When this returns, a line of SR_LOG_FATAL is written, unless nobody reads the
+ * log. */
+void sr_log(enum sr_log_level level, const char *component, const char *message, const char *fields,
+            ...) __attribute__((format(printf, 4, 5)));
 
 /* Write the line @text at once, past the queue. Signal handlers may call it. It waits for a second
  * at most if nobody reads the log. */

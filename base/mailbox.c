@@ -102,7 +102,8 @@ void sr_mailbox_post_deferred(struct sr_mailbox *box, struct sr_msg *msg)
 
 static void wake_if_enough(struct sr_mailbox *box)
 {
-    if (atomic_load(&box->head) != NULL && atomic_load(&box->count) >= atomic_load(&box->wake_threshold)) {
+    if (atomic_load(&box->head) != NULL &&
+        atomic_load(&box->count) >= atomic_load(&box->wake_threshold)) {
         wake_once(box);
     }
 }

@@ -16,8 +16,8 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 
-#define TIMEOUT_NS ((uint64_t)SR_SHELL_TIMEOUT_S * 1000 * 1000 * 1000)
-#define POLL_INTERVAL_MS      100
+#define TIMEOUT_NS       ((uint64_t)SR_SHELL_TIMEOUT_S * 1000 * 1000 * 1000)
+#define POLL_INTERVAL_MS 100
 
 extern char **environ;
 

@@ -12,7 +12,7 @@
     X(INVALID, "invalid input")        /* the caller: fix the request or the file */               \
     X(NOT_FOUND, "not found")          /* the caller: it is not there */                           \
     X(EXISTS, "already exists")        /* the caller: it is there already */                       \
-    X(REFUSED, "refused")              /* the other side said no, and why */                       \
+    X(REJECTED, "refused")             /* the other side said no, and why */                       \
     X(REMOVED, "removed")              /* this node is no longer a member: stop for good */        \
     X(LIMIT, "limit reached")          /* a bound of limits.h: try later or ask for less */        \
     X(AGAIN, "not now")                /* no leader, not yet applied: try again */                 \

@@ -15,8 +15,8 @@
 
 struct sr_write_behind {
     int fd;
-    off_t on_disk; /* up to here it is on the disk */
-    off_t submitted;   /* up to here it is on its way to the disk */
+    off_t on_disk;   /* up to here it is on the disk */
+    off_t submitted; /* up to here it is on its way to the disk */
     bool read_soon;
 };
 

@@ -10,7 +10,7 @@
 
 #include "node/config/config.h"
 
-#define SR_BOOTSTRAP_HINT                                                                        \
+#define SR_BOOTSTRAP_HINT                                                                          \
     "if this node's volume is not mounted, stop the node and mount it; if its data is lost or it " \
     "is new to the cluster, stop it and run strongroom rebuild; if the cluster has no quorum, "    \
     "see docs/operations/bootstrap.md, and delete no data on other members"
@@ -18,7 +18,8 @@
 /* Blocks until sr_datadir_open can open or initialize the data directory. Returns at once unless
  * this is an initial member with an empty one. Meanwhile the admin port reports why the node waits.
  * Next to an existing cluster, it waits until *@stop becomes true (SR_CLOSED, without @err). Also
- * SR_REJECTED (the directory is in use), SR_CORRUPT, SR_IO, SR_NO_SPACE, and errors of the ports. */
+ * SR_REJECTED (the directory is in use), SR_CORRUPT, SR_IO, SR_NO_SPACE, and errors of the ports.
+ */
 int sr_bootstrap(const struct sr_config *config, const atomic_bool *stop, struct sr_err *err);
 
 #endif

@@ -149,11 +149,11 @@ static int exit_code(const char *what, const struct sr_err *err)
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_CORRUPT;
         hint = "the data of this node is damaged: rebuild it from its peers with strongroom "
-                 "rebuild, which keeps the old data aside";
+               "rebuild, which keeps the old data aside";
     } else if (err->status == SR_DIVERGED) {
         code = EXIT_DIVERGED;
         hint = "do not rebuild this node and delete nothing, its data may be the last copy: stop "
-                 "the others, and see docs/operations/diverged.md";
+               "the others, and see docs/operations/diverged.md";
     } else if (err->status == SR_IO) {
         code = EXIT_DISK;
         hint = "see to the disk before starting this node again";
@@ -216,7 +216,7 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
         sr_node_request_reload(node);
     }
     sr_systemd_notify("STATUS=running");
-    sr_systemd_ready();  /* also without a majority: some node has to be the first */
+    sr_systemd_ready();   /* also without a majority: some node has to be the first */
     if (stop_requested) { /* the signal may have come before running was set */
         sr_node_request_stop(node);
     }

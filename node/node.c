@@ -345,7 +345,7 @@ static void leave_cluster(struct sr_node *node)
         sr_shutdown_for_restart(node->rpc);
     } else if (failure == FAILURE_NONE) {
         sr_shutdown(node->config, node->dir.member_id, node->store, node->consensus, node->rpc,
-                 !node->drain_requested && !node->reencrypted);
+                    !node->drain_requested && !node->reencrypted);
     }
 }
 

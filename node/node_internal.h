@@ -66,8 +66,8 @@ struct sr_node {
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */
     struct sr_defragment_queue defragment;
     atomic_bool reencrypted; /* stop as if asked to, and start again with the resealed state */
-    atomic_int failure;   /* enum failure_state */
-    struct sr_err failed; /* valid with FAILURE_KNOWN */
+    atomic_int failure;      /* enum failure_state */
+    struct sr_err failed;    /* valid with FAILURE_KNOWN */
 };
 
 enum failure_state { FAILURE_NONE, FAILURE_BEING_WRITTEN, FAILURE_KNOWN };

@@ -149,12 +149,12 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
     }
     if (sr_master_keys_load(&source, canceled, &master_keys, &err) != SR_OK) {
         return canceled != NULL && *canceled ? found
-                                               : found + report(first, "master key", err.text);
+                                             : found + report(first, "master key", err.text);
     }
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
-    if (status == SR_OK &&
-        sr_keyring_unlock(path, master_keys, dir.cluster_id, dir.member_id, &dir.keyring, &err) != SR_OK) {
+    if (status == SR_OK && sr_keyring_unlock(path, master_keys, dir.cluster_id, dir.member_id,
+                                             &dir.keyring, &err) != SR_OK) {
         found += report(first, sr_master_key_setting(&source), err.text);
     }
     sr_master_keys_free(master_keys);

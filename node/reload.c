@@ -156,7 +156,8 @@ static const char *join_names(const struct sr_settings *settings, char out[LIST_
     return out;
 }
 
-static void report_result(int status, const struct sr_config_changes *changes, const struct sr_err *err)
+static void report_result(int status, const struct sr_config_changes *changes,
+                          const struct sr_err *err)
 {
     char applied[LIST_BYTES];
     char deferred[LIST_BYTES];

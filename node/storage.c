@@ -36,7 +36,7 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
 
 /* The opens have checked all pages and all segments. That leaves the records. */
 static int run_full_check(const struct sr_config *config, const struct sr_datadir *dir,
-                           struct sr_store *store, struct sr_err *err)
+                          struct sr_store *store, struct sr_err *err)
 {
     int status = sr_scrub_all(store, err);
     if (status == SR_OK) {

@@ -77,14 +77,14 @@ enum sr_grpc_code {
       "ask for it in pages, with limit")                                                           \
     X(TXN_TOO_LONG, INVALID_ARGUMENT,                                                              \
       "strongroom: a transaction that writes may look at 250000 keys: read ranges outside of it")  \
-    X(RESULT_NOT_STORED, ALREADY_EXISTS,                                                            \
+    X(RESULT_NOT_STORED, ALREADY_EXISTS,                                                           \
       "strongroom: the request with this id took effect, its answer was too large to keep")        \
     X(REQUEST_ID_REUSED, INVALID_ARGUMENT,                                                         \
       "strongroom: request ID was already used for a different request: nothing was written; use " \
       "a new ID for each write")                                                                   \
-    X(MEMBERSHIP_UNKNOWN, UNAVAILABLE,                                                                \
+    X(MEMBERSHIP_UNKNOWN, UNAVAILABLE,                                                             \
       "strongroom: the record of the cluster's members is not there yet: try again")               \
-    X(MEMBERSHIP_CHANGED, ABORTED,                                                                    \
+    X(MEMBERSHIP_CHANGED, ABORTED,                                                                 \
       "strongroom: the cluster's members have changed meanwhile: look again and repeat")           \
     X(CLUSTER_LEVEL, FAILED_PRECONDITION,                                                          \
       "strongroom: members cannot be changed while one of them runs a version that does not know " \
@@ -101,22 +101,24 @@ enum sr_grpc_code {
       "strongroom: this node's state differs from that of the other members: it does not serve "   \
       "until it is rebuilt from them")                                                             \
     X(ALARM_INVALID, INVALID_ARGUMENT, "strongroom: unknown alarm")                                \
-    X(BACKUP_NO_CATALOG, UNAVAILABLE, "strongroom: the off-site record is not there yet: try again") \
-    X(BACKUP_LEVEL, FAILED_PRECONDITION,                                                          \
+    X(BACKUP_NO_CATALOG, UNAVAILABLE,                                                              \
+      "strongroom: the off-site record is not there yet: try again")                               \
+    X(BACKUP_LEVEL, FAILED_PRECONDITION,                                                           \
       "strongroom: nothing is shipped while a member runs a version that does not know how, or "   \
       "has not been seen yet: upgrade and start all of them")                                      \
-    X(BACKUP_CLAIMED, ABORTED, "strongroom: another member ships this, or has begun to")          \
-    X(BACKUP_CLAIM_LOST, ABORTED, "strongroom: the right to ship this has passed to another member")    \
-    X(BACKUP_CATALOG_FULL, RESOURCE_EXHAUSTED,                                                            \
+    X(BACKUP_CLAIMED, ABORTED, "strongroom: another member ships this, or has begun to")           \
+    X(BACKUP_CLAIM_LOST, ABORTED,                                                                  \
+      "strongroom: the right to ship this has passed to another member")                           \
+    X(BACKUP_CATALOG_FULL, RESOURCE_EXHAUSTED,                                                     \
       "strongroom: the off-site record has no room for more: prune snapshots or forget targets")   \
-    X(BACKUP_NOT_FOUND, NOT_FOUND, "strongroom: the off-site record has no such snapshot")        \
-    X(BACKUP_INVALID, INVALID_ARGUMENT, "strongroom: the off-site change is not valid")           \
+    X(BACKUP_NOT_FOUND, NOT_FOUND, "strongroom: the off-site record has no such snapshot")         \
+    X(BACKUP_INVALID, INVALID_ARGUMENT, "strongroom: the off-site change is not valid")            \
     X(OUTCOME_UNKNOWN, UNAVAILABLE,                                                                \
       "strongroom: this node stopped serving before it knew whether the write took effect")        \
     X(STORE_FAILED, UNAVAILABLE,                                                                   \
       "strongroom: this node cannot trust its disk and has stopped serving")                       \
     X(MEMBER_LEAVING, UNAVAILABLE, "strongroom: another member is still being removed: try again") \
-    X(MEMBER_UNREACHABLE, FAILED_PRECONDITION,                                                       \
+    X(MEMBER_UNREACHABLE, FAILED_PRECONDITION,                                                     \
       "strongroom: the member does not answer at the new address: start it there first")           \
     X(NOT_ADMINISTRATOR, PERMISSION_DENIED,                                                        \
       "strongroom: only those in cluster.administrators may do this, and the identity in this "    \
@@ -177,7 +179,7 @@ enum sr_grpc_code {
       "strongroom: subject: its records exceed 128 MiB: delete some, then erase it")               \
     X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED,                                                         \
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
-    X(SECOND_APPROVER, PERMISSION_DENIED,                                                            \
+    X(SECOND_APPROVER, PERMISSION_DENIED,                                                          \
       "strongroom: an erasure is confirmed by a name in cluster.administrators other than its "    \
       "requester")                                                                                 \
     X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \

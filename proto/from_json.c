@@ -108,13 +108,14 @@ static bool encode_integer(ProtobufCType type, const struct integer *integer, ui
 
 /* What goes on the wire for @json, a number or a text. False: a field of @type cannot hold it. */
 static bool read_integer(const struct packer *packer, ProtobufCType type, const json_t *json,
-                       uint64_t *ret)
+                         uint64_t *ret)
 {
     json_int_t number = json_integer_value(json);
     struct integer integer = {number < 0, number < 0 ? -(uint64_t)number : (uint64_t)number};
     struct sr_bytes digits =
         json_is_string(json) ? sr_json_utf8(json) : sr_json_large(&packer->tree, json);
-    return (json_is_integer(json) || parse_integer(digits, &integer)) && encode_integer(type, &integer, ret);
+    return (json_is_integer(json) || parse_integer(digits, &integer)) &&
+           encode_integer(type, &integer, ret);
 }
 
 static int pack_varint(struct packer *packer, const ProtobufCFieldDescriptor *field, uint64_t value)
@@ -270,7 +271,7 @@ static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescript
 
 /* A field that comes twice has no clear meaning, nor have two of which only one can be set. */
 static bool is_duplicate_field(const ProtobufCMessageDescriptor *descriptor,
-                           const ProtobufCFieldDescriptor *field, uint64_t *seen)
+                               const ProtobufCFieldDescriptor *field, uint64_t *seen)
 {
     sr_check(descriptor->n_fields <= 64);
     uint64_t excluded = UINT64_C(1) << (field - descriptor->fields);

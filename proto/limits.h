@@ -177,7 +177,7 @@
 /* Bulk connections that are served at a time, each by a thread: this many for snapshots, and as
  * many for nodes that join. One certificate may have half of them, so that it cannot keep all
  * others waiting. */
-#define SR_PEER_BULK_MAX        4
+#define SR_PEER_BULK_MAX          4
 #define SR_PEER_BULK_PER_CERT_MAX 2
 /* Bytes a second of a frame on a bulk connection. A slower frame is given up. */
 #define SR_PEER_BULK_RATE_MIN (64 * 1024)
@@ -230,7 +230,7 @@
 #define SR_USERS_BYTES_MAX ((size_t)768 * 1024)
 /* Sessions of all users, and of one. The oldest end first. A user needs no more than two on each
  * client loop of each node, since these share them. */
-#define SR_SESSIONS_MAX         4096
+#define SR_SESSIONS_MAX          4096
 #define SR_SESSIONS_PER_USER_MAX 256
 /* Users whose wrong passwords are counted. The oldest are forgotten first. */
 #define SR_FAILED_LOGINS_MAX 1024

@@ -200,8 +200,7 @@ static void arena_free(void *arg, void *memory)
 
 static void drop_unknown(ProtobufCMessage *message);
 
-static void drop_unknown_in_field(ProtobufCMessage *message,
-                                    const ProtobufCFieldDescriptor *field)
+static void drop_unknown_in_field(ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
     uint8_t *base = (uint8_t *)message;
     void *member = base + field->offset;

@@ -205,11 +205,11 @@ static bool collect_nested(const Etcdserverpb__TxnRequest *txn, struct touched *
     struct touched success = {0};
     struct touched failure = {0};
     bool ok = collect_ops(txn->success, txn->n_success, &success) &&
-                collect_ops(txn->failure, txn->n_failure, &failure);
+              collect_ops(txn->failure, txn->n_failure, &failure);
     if (ok) {
         merge_puts(&success, &failure);
         ok = !puts_overlap(level, &success) && !puts_are_deleted(&success, level) &&
-               !puts_are_deleted(level, &success) && !puts_are_deleted(level, &failure);
+             !puts_are_deleted(level, &success) && !puts_are_deleted(level, &failure);
     }
     if (ok) {
         merge_puts(level, &success);

@@ -113,7 +113,7 @@ enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request)
         return error;
     }
     bool duplicate = sr_txn_has_duplicate_keys(request->success, request->n_success) ||
-                 sr_txn_has_duplicate_keys(request->failure, request->n_failure);
+                     sr_txn_has_duplicate_keys(request->failure, request->n_failure);
     return duplicate ? SR_API_DUPLICATE_KEY : SR_API_NONE;
 }
 

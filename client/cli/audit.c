@@ -115,8 +115,8 @@ static int take_source_option(struct audit *audit, int option, const char *value
     if (option == 'F') {
         audit->from[audit->from_count++] = value;
     } else if (option != 'K') {
-        (void)source_parse_option(&audit->source, settings[strcspn(letters, (char[]){(char)option, 0})],
-                          value);
+        (void)source_parse_option(&audit->source,
+                                  settings[strcspn(letters, (char[]){(char)option, 0})], value);
     } else if (sr_recovery_private_read(value, &moved->keys[moved->key_count++], &audit->err) !=
                SR_OK) {
         return output_failure(audit->command, EXIT_FAILED,

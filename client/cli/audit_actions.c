@@ -25,8 +25,8 @@ int audit_fail(const struct audit *audit)
         break;
     case SR_NOT_FOUND:
         hint = audit->log.moved.target_count > 0
-                     ? "check --from, and run it again"
-                     : "set audit.enabled in the configuration; all members need feature level 7";
+                   ? "check --from, and run it again"
+                   : "set audit.enabled in the configuration; all members need feature level 7";
         break;
     case SR_KEY:
         hint = "add --recovery-key for a key that was in use when these entries were moved";
@@ -36,7 +36,7 @@ int audit_fail(const struct audit *audit)
         break;
     case SR_REJECTED:
         hint = audit->remote.hint != NULL ? audit->remote.hint
-                                              : "look at `strongroom status`, and try again";
+                                          : "look at `strongroom status`, and try again";
         break;
     default:
         hint = "check the path, its permissions, and the room on its disk";
@@ -53,12 +53,14 @@ static json_t *print_copy(const struct sr_audit_copy *copy)
     char signer[SR_FINGERPRINT_CHARS + 1];
     char time[SR_RFC3339_CHARS];
     sr_fingerprint(checkpoint->signer, signer);
-    output_result(
-        NULL,
-        "%s: entries %" PRIu64 " to %" PRIu64 ", as of %s\n  head       %s\n  signed by  %s\n",
-        copy->name, first, checkpoint->head.number, sr_rfc3339_text(checkpoint->message->time_ms, time),
-        sr_audit_link_text(&checkpoint->head, head), signer);
-    uint64_t moved = sr_audit_proof_lacks_moved(checkpoint) ? first - 1 - checkpoint->expiry.base.number : 0;
+    output_result(NULL,
+                  "%s: entries %" PRIu64 " to %" PRIu64
+                  ", as of %s\n  head       %s\n  signed by  %s\n",
+                  copy->name, first, checkpoint->head.number,
+                  sr_rfc3339_text(checkpoint->message->time_ms, time),
+                  sr_audit_link_text(&checkpoint->head, head), signer);
+    uint64_t moved =
+        sr_audit_proof_lacks_moved(checkpoint) ? first - 1 - checkpoint->expiry.base.number : 0;
     if (moved > 0) {
         output_result(NULL, "  moved      %" PRIu64 " earlier entries are at the backup targets\n",
                       moved);
@@ -93,7 +95,8 @@ static void print_policy(const char *title, const json_t *policy)
 
 /* ---- Who has signed ---- */
 
-static bool is_signed_by(const struct sr_audit_checkpoint *checkpoint, const uint8_t key[SR_SIGNING_BYTES])
+static bool is_signed_by(const struct sr_audit_checkpoint *checkpoint,
+                         const uint8_t key[SR_SIGNING_BYTES])
 {
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     sr_fingerprint(key, fingerprint);
@@ -144,7 +147,8 @@ static int check_signers(struct audit *audit)
             return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the proof: foreign: %s", copy->name,
                               error);
         }
-        if (last->is_current && copy->checkpoint.head.number <= last->checkpoint.prune_record.base.number) {
+        if (last->is_current &&
+            copy->checkpoint.head.number <= last->checkpoint.prune_record.base.number) {
             return sr_err_set(&audit->err, SR_CORRUPT,
                               "%s: unanchored: the nodes have pruned all of its entries",
                               copy->name);
@@ -175,7 +179,8 @@ static int cover_moved(struct audit *audit, const char *action)
         output_warning("entries %" PRIu64 " to %" PRIu64
                        " were moved to the backup targets and are NOT included: run "
                        "`strongroom audit %s --from URL --recovery-key FILE` to include them",
-                       last->checkpoint.expiry.base.number + 1, last->checkpoint.prune_record.base.number, action);
+                       last->checkpoint.expiry.base.number + 1,
+                       last->checkpoint.prune_record.base.number, action);
     }
     return SR_OK;
 }
@@ -201,10 +206,11 @@ int audit_show_status(struct audit *audit)
 
 int audit_apply_policy(struct audit *audit)
 {
-    Strongroom__V1__AuditApplyPolicyRequest request = STRONGROOM__V1__AUDIT_APPLY_POLICY_REQUEST__INIT;
-    return sr_remote_call(&audit->remote, "/strongroom.v1.Audit/Adopt", REMOTE_CHANGE,
-                          &request.base, &strongroom__v1__audit_apply_policy_response__descriptor, NULL,
-                          &audit->err) == NULL
+    Strongroom__V1__AuditApplyPolicyRequest request =
+        STRONGROOM__V1__AUDIT_APPLY_POLICY_REQUEST__INIT;
+    return sr_remote_call(&audit->remote, "/strongroom.v1.Audit/ApplyPolicy", REMOTE_CHANGE,
+                          &request.base, &strongroom__v1__audit_apply_policy_response__descriptor,
+                          NULL, &audit->err) == NULL
                ? sr_remote_fail(&audit->remote, &audit->err)
                : audit_show_status(audit);
 }
@@ -243,8 +249,8 @@ int audit_export(struct audit *audit)
                               "name a new file, in a directory that you may write to",
                               "create %s: %s", path, strerror(errno));
     }
-    int status =
-        sr_audit_export_write(file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err);
+    int status = sr_audit_export_write(
+        file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err);
     status = status == SR_OK ? audit_log_verify(log, write_block, file, err) : status;
     if (status == SR_OK && (fflush(file) != 0 || fsync(fd) != 0)) {
         status = sr_err_errno(err, SR_IO, errno, "write %s", path);
@@ -282,8 +288,8 @@ int audit_verify(struct audit *audit)
     for (size_t i = 0; i < log->count; i++) {
         json_array_append_new(copies, print_copy(log->copies[i]));
     }
-    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreachable) == 0, "copies",
-                            copies, "not_verified", log->unreachable),
+    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreachable) == 0,
+                            "copies", copies, "not_verified", log->unreachable),
                   "the audit log is whole in %s\n",
                   log->count == 1 ? "this copy"
                                   : "these copies, and they agree where they overlap");

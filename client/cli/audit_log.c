@@ -26,8 +26,9 @@ struct node_copy {
     struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
 };
 
-static void *call_node(struct sr_remote *remote, const char *method, const ProtobufCMessage *request,
-                 const ProtobufCMessageDescriptor *descriptor, struct sr_err *err)
+static void *call_node(struct sr_remote *remote, const char *method,
+                       const ProtobufCMessage *request,
+                       const ProtobufCMessageDescriptor *descriptor, struct sr_err *err)
 {
     enum sr_grpc_code code = SR_GRPC_OK;
     void *response = sr_remote_call(remote, method, REMOTE_READ, request, descriptor, &code, err);
@@ -44,7 +45,7 @@ static const Strongroom__V1__AuditStatusResponse *ask_status(struct sr_remote *r
 {
     Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
     return call_node(remote, "/strongroom.v1.Audit/Status", &request.base,
-               &strongroom__v1__audit_status_response__descriptor, err);
+                     &strongroom__v1__audit_status_response__descriptor, err);
 }
 
 /* Find the entries that were moved since the node gave its proof. SR_AGAIN: there are none. */
@@ -55,8 +56,9 @@ static int find_newly_moved(struct node_copy *node, struct sr_err *err)
     struct sr_audit_checkpoint now = {0};
     int status = response == NULL
                      ? err->status
-                     : sr_audit_checkpoint_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
-                                           &now, err);
+                     : sr_audit_checkpoint_open(
+                           (struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
+                           &now, err);
     if (status == SR_OK) {
         status = now.expiry.base.number <= at && at < now.prune_record.base.number
                      ? sr_audit_segments_find(node->moved, at, &now.prune_record.base, err)
@@ -75,7 +77,7 @@ static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, 
         sr_arena_reset(&node->remote.arena);
         const Strongroom__V1__AuditReadResponse *response =
             call_node(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
-                &strongroom__v1__audit_read_response__descriptor, err);
+                      &strongroom__v1__audit_read_response__descriptor, err);
         if (response == NULL) {
             return err->status;
         }
@@ -86,7 +88,8 @@ static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, 
                : sr_audit_corrupt(err, copy->at.number + 1, "truncated: the node does not give it");
 }
 
-static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
+static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *ret,
+                           struct sr_err *err)
 {
     struct node_copy *node = sr_container(copy, struct node_copy, copy);
     if (node->moved == NULL || copy->at.number >= node->moved->until) {
@@ -107,7 +110,8 @@ int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
     struct sr_audit_link until = copy->checkpoint.prune_record.base;
     sr_container(copy, struct node_copy, copy)->moved = &log->moved;
     copy->checkpoint.prune_record = copy->checkpoint.expiry;
-    return sr_audit_segments_find(&log->moved, copy->checkpoint.prune_record.base.number, &until, err);
+    return sr_audit_segments_find(&log->moved, copy->checkpoint.prune_record.base.number, &until,
+                                  err);
 }
 
 static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
@@ -147,8 +151,9 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     node->copy.next = read_node_block;
     node->copy.is_current = true;
     log->copies[log->count++] = &node->copy;
-    return sr_audit_checkpoint_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
-                               &node->copy.checkpoint, err);
+    return sr_audit_checkpoint_open(
+        (struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
+        &node->copy.checkpoint, err);
 }
 
 int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
@@ -156,7 +161,7 @@ int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struc
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const Etcdserverpb__MemberListResponse *response =
         call_node(remote, "/etcdserverpb.Cluster/MemberList", &request.base,
-            &etcdserverpb__member_list_response__descriptor, err);
+                  &etcdserverpb__member_list_response__descriptor, err);
     size_t before = log->count;
     int status =
         response == NULL ? err->status : sr_err_set(err, SR_REJECTED, "no member has an address");
@@ -171,7 +176,8 @@ int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struc
         sr_remote_redirect(&one, member->clienturls, member->n_clienturls);
         status = audit_log_add_node(log, &one, err);
         if (status != SR_OK) {
-            json_array_append_new(log->unreachable, json_sprintf("%s: %s", member->name, err->text));
+            json_array_append_new(log->unreachable,
+                                  json_sprintf("%s: %s", member->name, err->text));
             remote->hint = one.hint;
         }
         sr_remote_close(&one);

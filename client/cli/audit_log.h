@@ -22,11 +22,11 @@ struct audit_log {
     uint64_t newest_anchor; /* of those manifests, and who signed that one */
     char newest_signer[SR_FINGERPRINT_CHARS + 1];
     struct sr_audit_segment_reader moved; /* for audit_log_add_moved */
-    struct sr_buf checkpoint;                  /* of the first node, as it was signed */
+    struct sr_buf checkpoint;             /* of the first node, as it was signed */
     json_t *policy;                       /* of the first node: enabled, reads, retention_ms */
     json_t *configured;                   /* likewise, in its file */
-    json_t
-        *unreachable; /* of audit_log_add_members: why, for each member that gave no copy; or NULL */
+    json_t *
+        unreachable; /* of audit_log_add_members: why, for each member that gave no copy; or NULL */
 };
 
 /* ---- audit_log.c ---- */

@@ -16,7 +16,8 @@
 static const char *const field_names[SR_AUDIT_KEYS] = {
     "operation", "user", "certificate", "serial", "address", "outcome", "detail"};
 
-static bool field_equals(const struct sr_audit_entry *entry, enum sr_audit_field field, const char *text)
+static bool field_equals(const struct sr_audit_entry *entry, enum sr_audit_field field,
+                         const char *text)
 {
     return sr_bytes_equal(entry->fields[field], sr_bytes_of(text));
 }
@@ -38,8 +39,8 @@ bool audit_query_matches(const struct audit_query *query, const struct sr_audit_
             field_equals(entry, SR_AUDIT_ACTOR, query->user)) &&
            (query->operation == NULL ||
             is_operation(entry->fields[SR_AUDIT_OPERATION], query->operation)) &&
-           !(query->only_denied &&
-             (field_equals(entry, SR_AUDIT_OUTCOME, "ok") || field_equals(entry, SR_AUDIT_OUTCOME, "admitted"))) &&
+           !(query->only_denied && (field_equals(entry, SR_AUDIT_OUTCOME, "ok") ||
+                                    field_equals(entry, SR_AUDIT_OUTCOME, "admitted"))) &&
            (query->key == NULL || sr_audit_keys_match(entry->fields[SR_AUDIT_KEYS],
                                                       sr_bytes_of(query->key), query->is_prefix));
 }
@@ -112,10 +113,11 @@ json_t *audit_entry_json(const struct sr_audit_entry *entry)
         text_to_json(object, field_names[i], field_text(entry, i, hex));
     }
     while (sr_audit_keys_next(&reader, &key)) {
-        json_t *one =
-            text_to_json(json_pack("{ss}", "use", use_name(key.use)), "key", to_client_bytes(key.begin));
-        json_array_append_new(
-            keys, key.end.size > 0 ? text_to_json(one, "range_end", to_client_bytes(key.end)) : one);
+        json_t *one = text_to_json(json_pack("{ss}", "use", use_name(key.use)), "key",
+                                   to_client_bytes(key.begin));
+        json_array_append_new(keys, key.end.size > 0
+                                        ? text_to_json(one, "range_end", to_client_bytes(key.end))
+                                        : one);
     }
     json_object_set_new(object, "keys", keys);
     return object;

@@ -8,7 +8,7 @@ int auth_change(struct command_context *ctx, const char *method, const ProtobufC
                 const char *done)
 {
     command_call(ctx, method, REMOTE_CHANGE, request,
-                   &etcdserverpb__auth_enable_response__descriptor);
+                 &etcdserverpb__auth_enable_response__descriptor);
     const char *name = ctx->arg_count > 0 ? ctx->args[0] : "authentication";
     output_result(text_to_json(json_pack("{ss}", "done", done), "name", strongroom_text(name)),
                   "%s %s\n", name, done);
@@ -60,7 +60,7 @@ static int show_status(struct command_context *ctx)
     Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
     const Etcdserverpb__AuthStatusResponse *response =
         command_call(ctx, AUTH_SERVICE "AuthStatus", REMOTE_READ, &request.base,
-                       &etcdserverpb__auth_status_response__descriptor);
+                     &etcdserverpb__auth_status_response__descriptor);
     output_result(json_pack("{sb}", "enabled", response->enabled), "authentication is %s\n",
                   response->enabled ? "on" : "off");
     return EXIT_DONE;

@@ -34,8 +34,11 @@ static void print_help(void)
 static int restore_ownership(const struct sr_config *config, struct sr_err *err)
 {
     struct sr_destination destination;
-    int status = sr_destination_resolve(config->data_dir, config->kek_file, "checking", &destination, err);
-    return status == SR_OK && destination.owner != 0 ? sr_destination_chown(&destination, destination.path, err) : status;
+    int status =
+        sr_destination_resolve(config->data_dir, config->kek_file, "checking", &destination, err);
+    return status == SR_OK && destination.owner != 0
+               ? sr_destination_chown(&destination, destination.path, err)
+               : status;
 }
 
 static int check_node(const struct sr_config *config, struct sr_err *err)
@@ -43,7 +46,8 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
     static struct sr_recovery_source node; /* large */
     uint64_t bytes = 0;
     sr_destination_become_owner(config->data_dir, config->kek_file);
-    int status = sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config), &node, err);
+    int status = sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config),
+                                                  &node, err);
     if (status == SR_OK) {
         output_result(NULL, "log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",
                       node.log_state.first_index, node.log_state.last_index, node.last_term);
@@ -60,7 +64,8 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
     }
     bool was_opened = node.keyring != NULL;
     sr_recovery_source_close(&node);
-    int chown_status = was_opened ? restore_ownership(config, status == SR_OK ? err : &(struct sr_err){0}) : SR_OK;
+    int chown_status =
+        was_opened ? restore_ownership(config, status == SR_OK ? err : &(struct sr_err){0}) : SR_OK;
     return status == SR_OK ? chown_status : status;
 }
 

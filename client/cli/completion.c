@@ -98,7 +98,7 @@ static int print_fish(struct command_context *ctx)
 
 struct line {
     const struct help *help;
-    const char *prefix;  /* the word to complete */
+    const char *prefix; /* the word to complete */
     const char *action; /* the first argument before it; NULL: there is none */
     int position;       /* how many arguments are before it */
     json_t *offered;    /* as a set */
@@ -172,13 +172,14 @@ static void offer(struct line *line, const char *word)
     json_object_set_new(line->offered, word, json_true());
     for (size_t i = 0; i < line->help->count && *description == 0; i++) {
         const struct help_section *section = &line->help->sections[i];
-        if (*word == '-' ? options_has_word(section->term, word) : strcmp(section->term, word) == 0) {
+        if (*word == '-' ? options_has_word(section->term, word)
+                         : strcmp(section->term, word) == 0) {
             description = section->text;
         }
     }
     const char *stop = strstr(description, ". ");
-    printf("%s\t%.*s\n", word, (int)(stop != NULL ? (size_t)(stop - description) : strlen(description)),
-           description);
+    printf("%s\t%.*s\n", word,
+           (int)(stop != NULL ? (size_t)(stop - description) : strlen(description)), description);
 }
 
 /* Offer what may stand for @name: "FILE", "PROFILE", "text|json". */
@@ -203,7 +204,8 @@ static void offer_values(struct line *line, char *name)
 static bool is_in_a_usage(const struct help *help, const char *option)
 {
     for (size_t i = 0; i < help->count; i++) {
-        if (help->sections[i].kind == HELP_USAGE && options_has_word(help->sections[i].text, option)) {
+        if (help->sections[i].kind == HELP_USAGE &&
+            options_has_word(help->sections[i].text, option)) {
             return true;
         }
     }

@@ -30,7 +30,7 @@ struct report {
     struct archive *archive;
     bool has_failed;
     struct sr_buf section; /* the one that is being collected */
-    struct sr_err err;  /* of that part */
+    struct sr_err err;     /* of that part */
     struct sr_buf missing;
 };
 
@@ -75,9 +75,9 @@ static void add_section(struct report *report, const char *name, int status)
     archive_entry_set_mode(entry, AE_IFREG | 0600);
     archive_entry_set_mtime(entry, time(NULL), 0);
     archive_entry_set_size(entry, (la_int64_t)section->size);
-    report->has_failed |=
-        archive_write_header(report->archive, entry) != ARCHIVE_OK ||
-        archive_write_data(report->archive, section->data, section->size) != (la_ssize_t)section->size;
+    report->has_failed |= archive_write_header(report->archive, entry) != ARCHIVE_OK ||
+                          archive_write_data(report->archive, section->data, section->size) !=
+                              (la_ssize_t)section->size;
     archive_entry_free(entry);
     sr_buf_clear(section);
 }
@@ -91,7 +91,8 @@ static void add_files(struct report *report, const char *folder, const char *dir
         char name[48];
         snprintf(path, sizeof(path), "%s/%s", dir, *names);
         snprintf(name, sizeof(name), "%s/%s", folder, *names);
-        add_section(report, name, input_read(path, DEBUG_BYTES_MAX, &report->section, &report->err));
+        add_section(report, name,
+                    input_read(path, DEBUG_BYTES_MAX, &report->section, &report->err));
     }
 }
 
@@ -100,8 +101,9 @@ static void add_process(struct report *report, const char *data_dir)
     pid_t pid = report->pid != 0 ? (pid_t)report->pid : debug_find_node(data_dir);
     if (pid <= 0) {
         add_section(report, "stacks.txt",
-                 sr_err_set(&report->err, SR_NOT_FOUND,
-                            "no process was found on %s; if the node runs, say --pid", data_dir));
+                    sr_err_set(&report->err, SR_NOT_FOUND,
+                               "no process was found on %s; if the node runs, say --pid",
+                               data_dir));
         return;
     }
     char dir[32];
@@ -118,10 +120,12 @@ static void add_all(struct report *report, const struct sr_config *config)
     unsigned seconds = (unsigned)report->seconds;
     sr_buf_append(section, version, strlen(version));
     add_section(report, "version.txt", SR_OK);
-    add_section(report, "config.yaml", sr_config_redact(report->config_path, section, &report->err));
+    add_section(report, "config.yaml",
+                sr_config_redact(report->config_path, section, &report->err));
     for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
-        add_section(report, pages[i][0],
-                 debug_page(config, &report->client_tls, pages[i][1], seconds, section, &report->err));
+        add_section(
+            report, pages[i][0],
+            debug_page(config, &report->client_tls, pages[i][1], seconds, section, &report->err));
     }
     add_process(report, config->data_dir);
     add_section(report, "log.txt", debug_log(report->log_path, seconds, section, &report->err));
@@ -133,7 +137,8 @@ static void add_all(struct report *report, const struct sr_config *config)
     sr_buf_close(section);
 }
 
-static la_ssize_t on_archive_write(struct archive *archive, void *out, const void *data, size_t size)
+static la_ssize_t on_archive_write(struct archive *archive, void *out, const void *data,
+                                   size_t size)
 {
     (void)archive;
     sr_buf_append(out, data, size);
@@ -144,10 +149,11 @@ static int write_report(struct report *report, const struct sr_config *config)
 {
     struct sr_buf packed = {0};
     struct archive *archive = report->archive = archive_write_new();
-    report->has_failed = archive_write_set_format_ustar(archive) != ARCHIVE_OK ||
-                        archive_write_add_filter_gzip(archive) != ARCHIVE_OK ||
-                        archive_write_set_bytes_in_last_block(archive, 1) != ARCHIVE_OK ||
-                        archive_write_open(archive, &packed, NULL, on_archive_write, NULL) != ARCHIVE_OK;
+    report->has_failed =
+        archive_write_set_format_ustar(archive) != ARCHIVE_OK ||
+        archive_write_add_filter_gzip(archive) != ARCHIVE_OK ||
+        archive_write_set_bytes_in_last_block(archive, 1) != ARCHIVE_OK ||
+        archive_write_open(archive, &packed, NULL, on_archive_write, NULL) != ARCHIVE_OK;
     add_all(report, config);
     int status = archive_write_free(archive) != ARCHIVE_OK || report->has_failed
                      ? sr_err_set(&report->err, SR_INTERNAL, "the archive could not be packed")

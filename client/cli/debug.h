@@ -18,9 +18,10 @@ int debug_capture(int (*work)(void *arg), void *arg, unsigned seconds, struct sr
                   struct sr_err *err);
 /* The node's last lines in the file @path, or in the journal for NULL, without names of users. */
 int debug_log(char *path, unsigned seconds, struct sr_buf *out, struct sr_err *err);
-/* The page @path of the admin port. @client_tls has a certificate and key; NULL in it: the port's own. */
-int debug_page(const struct sr_config *config, const struct sr_config_tls *client_tls, const char *path,
-               unsigned seconds, struct sr_buf *out, struct sr_err *err);
+/* The page @path of the admin port. @client_tls has a certificate and key; NULL in it: the port's
+ * own. */
+int debug_page(const struct sr_config *config, const struct sr_config_tls *client_tls,
+               const char *path, unsigned seconds, struct sr_buf *out, struct sr_err *err);
 /* The process that has locked @data_dir; 0: none was found. It does not touch the lock. */
 pid_t debug_find_node(const char *data_dir);
 /* The state of each thread of @pid, and the functions that it is in. */

@@ -113,8 +113,8 @@ static size_t on_body(char *data, size_t size, size_t count, void *arg)
     return out->size > DEBUG_BYTES_MAX ? 0 : size * count;
 }
 
-int debug_page(const struct sr_config *config, const struct sr_config_tls *client_tls, const char *path,
-               unsigned seconds, struct sr_buf *out, struct sr_err *err)
+int debug_page(const struct sr_config *config, const struct sr_config_tls *client_tls,
+               const char *path, unsigned seconds, struct sr_buf *out, struct sr_err *err)
 {
     const struct sr_config_tls *tls = config->admin.tls;
     CURL *curl = config->admin.listen == NULL ? NULL : curl_easy_init();

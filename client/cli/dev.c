@@ -19,7 +19,7 @@
 
 #define NAME         "strongroom dev"
 #define START_MS_MAX 60000
-#define CONTINUE        (-1) /* in place of an exit code */
+#define CONTINUE     (-1) /* in place of an exit code */
 
 struct dev {
     struct dev_settings settings;
@@ -141,9 +141,9 @@ static int report_node(const char *what)
 static int report_start_failure(const struct sr_err *err)
 {
     const char *hint = err->status == SR_NOT_FOUND ? "build or install it"
-                         : err->status == SR_NETWORK
-                             ? "--port 0 takes a free port"
-                             : "check that TMPDIR can be written, and has room";
+                       : err->status == SR_NETWORK
+                           ? "--port 0 takes a free port"
+                           : "check that TMPDIR can be written, and has room";
     return output_failure(NAME, EXIT_FAILED, hint, "%s", err->text);
 }
 

@@ -28,7 +28,7 @@
 #include "proto/level.h"
 #include "proto/strongroom.pb-c.h"
 
-#define DEFAULT_PORT       2379
+#define DEFAULT_PORT     2379
 #define CERTIFICATE_DAYS 365
 
 static const char *path_of(const struct dev_node *node, const char *name, char path[DEV_PATH_BYTES])
@@ -324,7 +324,7 @@ static bool has_patterns(struct strongroom_bytes packed)
 
 /* Call @method once without arguments, and pass its response to @check. */
 static bool call_and_check(struct strongroom *client, const char *method,
-                     bool (*check)(struct strongroom_bytes packed))
+                           bool (*check)(struct strongroom_bytes packed))
 {
     const struct strongroom_options once = {.timeout_ms = 1000, .flags = STRONGROOM_FAIL_FAST};
     const struct strongroom_result *result = NULL;
@@ -351,11 +351,12 @@ bool dev_node_is_ready(const struct dev_node *node)
 {
     const struct record_policy *policy = &node->settings->policy;
     struct strongroom *client = dev_node_connect(node);
-    bool is_ready =
-        client != NULL && call_and_check(client, "/strongroom.v1.Cluster/MemberStatus", reports_ready) &&
-        (!policy->audit || call_and_check(client, "/strongroom.v1.Audit/Status", reports_audit_enabled)) &&
-        (policy->subjects.count == 0 ||
-         call_and_check(client, "/strongroom.v1.Erasure/Status", has_patterns));
+    bool is_ready = client != NULL &&
+                    call_and_check(client, "/strongroom.v1.Cluster/MemberStatus", reports_ready) &&
+                    (!policy->audit || call_and_check(client, "/strongroom.v1.Audit/Status",
+                                                      reports_audit_enabled)) &&
+                    (policy->subjects.count == 0 ||
+                     call_and_check(client, "/strongroom.v1.Erasure/Status", has_patterns));
     strongroom_close(client);
     return is_ready;
 }

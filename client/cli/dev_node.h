@@ -13,8 +13,8 @@
 #include "client/cli/record_policy.h"
 #include "client/lib/strongroom.h"
 
-#define DEV_PATH_BYTES (PATH_MAX + 80)
-#define DEV_PORT_FREE  0
+#define DEV_PATH_BYTES   (PATH_MAX + 80)
+#define DEV_PORT_FREE    0
 #define DEV_PORT_DEFAULT (-1) /* 2379, or a free one if that is taken */
 
 enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_PORT_COUNT };

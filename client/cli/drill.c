@@ -87,7 +87,8 @@ static int parse_option(struct restore_test *restore_test, int option, const cha
         restore_test->no_upload = true;
         return EXIT_DONE;
     default:
-        return source_parse_option(&restore_test->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
+        return source_parse_option(&restore_test->source, option, value) == 1 ? EXIT_DONE
+                                                                              : EXIT_USAGE;
     }
 }
 
@@ -191,7 +192,8 @@ static void print_result(const struct sr_restore_test_result *result)
                   (double)(body->finished_ms - body->started_ms) / 1000);
 }
 
-static int upload_result(struct restore_test *restore_test, const struct sr_restore_test_result *result)
+static int upload_result(struct restore_test *restore_test,
+                         const struct sr_restore_test_result *result)
 {
     if (restore_test->no_upload) {
         return SR_OK;
@@ -207,7 +209,8 @@ static int upload_result(struct restore_test *restore_test, const struct sr_rest
     return SR_OK;
 }
 
-static int report_outcome(struct restore_test *restore_test, const struct sr_restore_test_result *result)
+static int report_outcome(struct restore_test *restore_test,
+                          const struct sr_restore_test_result *result)
 {
     print_result(result);
     int status = upload_result(restore_test, result);
@@ -219,7 +222,8 @@ static int report_outcome(struct restore_test *restore_test, const struct sr_res
     }
     if (status != SR_OK) {
         output_failure("strongroom drill", EXIT_FAILED,
-                       "get the right to write there, or say --no-proof", "%s", restore_test->err.text);
+                       "get the right to write there, or say --no-proof", "%s",
+                       restore_test->err.text);
     }
     return result->body.success && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
 }
@@ -259,16 +263,19 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
 static int open_inputs(struct restore_test *restore_test)
 {
     if (restore_test->config_path != NULL) {
-        int status = sr_config_load(restore_test->config_path, &restore_test->config, &restore_test->err);
+        int status =
+            sr_config_load(restore_test->config_path, &restore_test->config, &restore_test->err);
         if (status != SR_OK) {
             return status;
         }
     }
-    int status = sr_recovery_private_read(restore_test->recovery_key, &restore_test->key, &restore_test->err);
+    int status = sr_recovery_private_read(restore_test->recovery_key, &restore_test->key,
+                                          &restore_test->err);
     if (status != SR_OK) {
         return status;
     }
-    return source_open(&restore_test->source, restore_test->config, &restore_test->target, &restore_test->err);
+    return source_open(&restore_test->source, restore_test->config, &restore_test->target,
+                       &restore_test->err);
 }
 
 static int run_restore_test(struct restore_test *restore_test)

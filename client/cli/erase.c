@@ -188,7 +188,8 @@ static bool is_confirmed(const char *subject)
 }
 
 /* Whether a restore from any target sees the request or cancellation of @key_epoch. */
-static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *status, uint32_t key_epoch)
+static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *status,
+                                uint32_t key_epoch)
 {
     size_t missing = 0;
     for (size_t i = 0; i < status->n_holders; i++) {

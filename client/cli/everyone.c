@@ -27,7 +27,8 @@ static struct node_call *find_or_start_call(struct broadcast *broadcast, char *u
         broadcast->is_truncated = true;
         return NULL;
     }
-    struct node_call *node_call = broadcast->calls[broadcast->count++] = sr_zalloc(sizeof(*node_call));
+    struct node_call *node_call = broadcast->calls[broadcast->count++] =
+        sr_zalloc(sizeof(*node_call));
     node_call->broadcast = broadcast;
     node_call->number = broadcast->count - 1;
     node_call->name = node_call->url = url;
@@ -47,7 +48,8 @@ static void set_member(struct node_call *node_call, const Strongroom__V1__NodeAd
 static void call_member(const struct node_call *reporter, const Strongroom__V1__NodeAddress *member)
 {
     for (size_t i = 0; i < member->n_client_urls && i < SR_CLIENT_URLS_MAX; i++) {
-        struct node_call *node_call = find_or_start_call(reporter->broadcast, member->client_urls[i]);
+        struct node_call *node_call =
+            find_or_start_call(reporter->broadcast, member->client_urls[i]);
         if (node_call != NULL) {
             set_member(node_call, member);
             node_call->reported_by[reporter->number] = true;
@@ -84,8 +86,9 @@ static void *run_node_call(void *arg)
 {
     struct node_call *node_call = arg;
     const struct broadcast *broadcast = node_call->broadcast;
-    node_call->response = sr_remote_call(&node_call->remote, broadcast->method, REMOTE_IDEMPOTENT,
-                                   broadcast->request, broadcast->response, NULL, &node_call->err);
+    node_call->response =
+        sr_remote_call(&node_call->remote, broadcast->method, REMOTE_IDEMPOTENT, broadcast->request,
+                       broadcast->response, NULL, &node_call->err);
     if (node_call->response != NULL) {
         discover_members(node_call);
         if (broadcast->on_response != NULL) {
@@ -99,7 +102,9 @@ static void *run_node_call(void *arg)
  * nothing. */
 static size_t response_score(const struct node_call *node_call)
 {
-    return node_call->response == NULL ? 0 : 1 + protobuf_c_message_get_packed_size(node_call->response);
+    return node_call->response == NULL
+               ? 0
+               : 1 + protobuf_c_message_get_packed_size(node_call->response);
 }
 
 static int compare_calls(const void *first, const void *second)
@@ -107,7 +112,9 @@ static int compare_calls(const void *first, const void *second)
     const struct node_call *a = *(struct node_call *const *)first;
     const struct node_call *b = *(struct node_call *const *)second;
     int order = strcmp(a->name, b->name);
-    return order != 0 ? order : (response_score(a) < response_score(b)) - (response_score(a) > response_score(b));
+    return order != 0
+               ? order
+               : (response_score(a) < response_score(b)) - (response_score(a) > response_score(b));
 }
 
 /* A member may have addresses that we cannot reach. But one that lies must not answer for another:
@@ -163,7 +170,7 @@ void broadcast_close(struct broadcast *broadcast)
 }
 
 int broadcast_open(int argc, char **argv, void (*print_help)(void), struct broadcast *broadcast,
-                  char **ret_reason)
+                   char **ret_reason)
 {
     static const struct option options[] = {{"reason", required_argument, NULL, 'r'},
                                             {"only", no_argument, NULL, 'y'},

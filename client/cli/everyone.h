@@ -17,14 +17,14 @@
 /* One address. */
 struct node_call {
     struct broadcast *broadcast;
-    size_t number;                /* the endpoints come first */
+    size_t number;                   /* the endpoints come first */
     bool reported_by[BROADCAST_MAX]; /* by number: whose answers have named this address */
     char *url;
-    uint64_t id;                    /* of its member; 0: not known */
-    const char *name;               /* likewise, or else the URL */
+    uint64_t id;                      /* of its member; 0: not known */
+    const char *name;                 /* likewise, or else the URL */
     const ProtobufCMessage *response; /* NULL: err says why */
     struct sr_err err;
-    bool is_duplicate;   /* another visit tells what became of its member */
+    bool is_duplicate; /* another visit tells what became of its member */
     bool is_ambiguous; /* answers differ on whose it is: then it speaks for no member */
     struct sr_remote remote;
     pthread_t thread;
@@ -44,13 +44,13 @@ struct broadcast {
     bool is_truncated;
 };
 
-#define BROADCAST_HELP                                                                              \
+#define BROADCAST_HELP                                                                             \
     "  --only               call the endpoints alone, not all members\n" REMOTE_HELP
 
 /* Read the command line, with --reason unless @ret_reason is NULL, and open the remote. Returns the
  * exit code. Close @broadcast in any case. */
 int broadcast_open(int argc, char **argv, void (*print_help)(void), struct broadcast *broadcast,
-                  char **ret_reason);
+                   char **ret_reason);
 /* Returns when all have answered, or their time is over. EXIT_FAILED, which is told: there were too
  * many addresses. */
 int broadcast_call(struct broadcast *broadcast);

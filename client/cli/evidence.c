@@ -149,8 +149,8 @@ int command_report(int argc, char **argv)
     }
     if (code == EXIT_DONE) {
         report.members = members_fetch(&report.remote, &err);
-        code = report.members == NULL ? sr_remote_fail(&report.remote, &err)
-                                        : print_report(&report);
+        code =
+            report.members == NULL ? sr_remote_fail(&report.remote, &err) : print_report(&report);
     }
     sr_remote_close(&report.remote);
     return code;

@@ -63,11 +63,11 @@ json_t *report_json_text(const char *text);
 json_t *report_json_texts(char *const *texts, size_t count);
 json_t *report_json_time(uint64_t ms);
 /* Call as sr_remote_call does. @request NULL: an empty one. NULL: a finding says why it failed. */
-const void *report_call(struct report *report, const char *method,
-                         const ProtobufCMessage *request, const ProtobufCMessageDescriptor *answer);
+const void *report_call(struct report *report, const char *method, const ProtobufCMessage *request,
+                        const ProtobufCMessageDescriptor *answer);
 /* The same at the member with this @index in `members`. One that has failed is not asked again. */
 const void *report_call_member(struct report *report, size_t index, const char *method,
-                                const ProtobufCMessageDescriptor *answer);
+                               const ProtobufCMessageDescriptor *answer);
 
 /* ---- evidence_audit.c ---- */
 

@@ -24,7 +24,7 @@ static json_t *escaped(const void *data, size_t size)
 json_t *report_begin_section(struct report *report, const char *id, const char *question)
 {
     report->answer = json_pack("{ss ss ss s[] s[]}", "id", id, "question", question, "verdict",
-                                 result_names[REPORT_OK], "findings", "tables");
+                               result_names[REPORT_OK], "findings", "tables");
     return report->answer;
 }
 
@@ -36,7 +36,7 @@ void report_add_finding(struct report *report, enum report_result result, const 
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     report_add_row(json_object_get(report->answer, "findings"), "{ss so}", "verdict",
-                 result_names[result], "text", escaped(text, strlen(text)));
+                   result_names[result], "text", escaped(text, strlen(text)));
     json_t *overall = json_object_get(report->answer, "verdict");
     if (result != REPORT_OK &&
         strcmp(json_string_value(overall), result_names[REPORT_ATTENTION]) != 0) {
@@ -48,7 +48,7 @@ json_t *report_add_table(struct report *report, const char *title, const char *c
 {
     json_t *rows = json_array();
     report_add_row(json_object_get(report->answer, "tables"), "{ss ss so}", "title", title,
-                 "command", command, "rows", rows);
+                   "command", command, "rows", rows);
     return rows;
 }
 
@@ -90,12 +90,13 @@ json_t *report_json_time(uint64_t ms)
 static const Strongroom__V1__MemberStatusRequest empty =
     STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
 
-const void *report_call(struct report *report, const char *method,
-                         const ProtobufCMessage *request, const ProtobufCMessageDescriptor *answer)
+const void *report_call(struct report *report, const char *method, const ProtobufCMessage *request,
+                        const ProtobufCMessageDescriptor *answer)
 {
     struct sr_err err = {0};
-    const void *response = sr_remote_call(&report->remote, method, REMOTE_READ,
-                                      request != NULL ? request : &empty.base, answer, NULL, &err);
+    const void *response =
+        sr_remote_call(&report->remote, method, REMOTE_READ,
+                       request != NULL ? request : &empty.base, answer, NULL, &err);
     if (response == NULL) {
         report_add_finding(report, REPORT_UNKNOWN, "The cluster did not tell: %s", err.text);
     }
@@ -103,7 +104,7 @@ const void *report_call(struct report *report, const char *method,
 }
 
 const void *report_call_member(struct report *report, size_t index, const char *method,
-                                const ProtobufCMessageDescriptor *answer)
+                               const ProtobufCMessageDescriptor *answer)
 {
     struct sr_remote *node = &report->nodes[index];
     struct sr_err err = {0};
@@ -113,8 +114,8 @@ const void *report_call_member(struct report *report, size_t index, const char *
             : sr_remote_call(node, method, REMOTE_READ, &empty.base, answer, NULL, &err);
     if (response == NULL) {
         report_add_finding(report, REPORT_UNKNOWN, "Member %s did not tell%s%s",
-                     member_name(report->members->members[index]),
-                     err.status != SR_OK ? ": " : ".", err.text);
+                           member_name(report->members->members[index]),
+                           err.status != SR_OK ? ": " : ".", err.text);
     }
     return response;
 }

@@ -19,7 +19,8 @@ static const struct {
     [REPORT_TOPIC_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
     [REPORT_TOPIC_DROPPED] = {"Refusals that were only counted", {.operation = "audit.left_out"}},
     [REPORT_TOPIC_NODE_KEYS] = {"Changes of keys, and refused calls", {.operation = "keys"}},
-    [REPORT_TOPIC_BACKUP_SECRET] = {"Changes of the archive secret", {.operation = "offsite.reseal"}},
+    [REPORT_TOPIC_BACKUP_SECRET] = {"Changes of the archive secret",
+                                    {.operation = "offsite.reseal"}},
     [REPORT_TOPIC_ERASURES] = {"Erasures", {.operation = "erasure"}},
 };
 
@@ -70,20 +71,20 @@ void report_check_audit_coverage(struct report *report)
     }
     if (err->status == SR_OK && sr_audit_proof_lacks_moved(&report->log.copies[0]->checkpoint) &&
         report->query.since_ms <= report->first_entry_ms) {
-        report_add_finding(report, REPORT_UNKNOWN,
-                     "Entries before %s were moved to the backup targets and are not included. Use "
-                     "`strongroom audit search --from URL --recovery-key FILE`.",
-                     sr_rfc3339_text(report->first_entry_ms, time));
+        report_add_finding(
+            report, REPORT_UNKNOWN,
+            "Entries before %s were moved to the backup targets and are not included. Use "
+            "`strongroom audit search --from URL --recovery-key FILE`.",
+            sr_rfc3339_text(report->first_entry_ms, time));
     }
     if (err->status == SR_CORRUPT) {
         report_add_finding(report, REPORT_ATTENTION, "The audit log is not whole: %s", err->text);
     } else if (err->status != SR_OK) {
         report_add_finding(report, REPORT_UNKNOWN, "The audit log was not read: %s", err->text);
-    } else if (report->query.since_ms != 0 &&
-               report->query.since_ms < report->first_entry_ms) {
+    } else if (report->query.since_ms != 0 && report->query.since_ms < report->first_entry_ms) {
         report_add_finding(report, REPORT_UNKNOWN,
-                     "The audit log says nothing of the time before %s.",
-                     sr_rfc3339_text(report->first_entry_ms, time));
+                           "The audit log says nothing of the time before %s.",
+                           sr_rfc3339_text(report->first_entry_ms, time));
     }
 }
 
@@ -130,7 +131,7 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
     sr_buf_close(&command);
     if (report->found[topic].count > REPORT_ENTRIES_MAX) {
         report_add_finding(report, REPORT_OK, "%s: these are the newest %d of %" PRIu64 ".",
-                     topics[topic].title, REPORT_ENTRIES_MAX, report->found[topic].count);
+                           topics[topic].title, REPORT_ENTRIES_MAX, report->found[topic].count);
     }
 }
 
@@ -142,13 +143,14 @@ void report_audit_log(struct report *report)
     if (report->log_err.status != SR_OK) {
         return;
     }
-    report_add_finding(report, REPORT_OK,
-                 "The chain is whole since %s in each copy below, and they agree. To compare it "
-                 "with the backups too, add --manifests to the command.",
-                 sr_rfc3339_text(report->first_entry_ms, time));
+    report_add_finding(
+        report, REPORT_OK,
+        "The chain is whole since %s in each copy below, and they agree. To compare it "
+        "with the backups too, add --manifests to the command.",
+        sr_rfc3339_text(report->first_entry_ms, time));
     for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
         report_add_finding(report, REPORT_UNKNOWN, "Not verified: %s",
-                     json_string_value(json_array_get(log->unreachable, i)));
+                           json_string_value(json_array_get(log->unreachable, i)));
     }
     json_t *rows = report_add_table(report, "Copies", "strongroom audit verify");
     for (size_t i = 0; i < log->count; i++) {
@@ -156,14 +158,14 @@ void report_audit_log(struct report *report)
         char head[SR_AUDIT_LINK_CHARS];
         char signer[SR_FINGERPRINT_CHARS + 1];
         sr_fingerprint(checkpoint->signer, signer);
-        report_add_row(rows, "{so sI ss ss}", "source", report_json_text(log->copies[i]->name), "first",
-                     (json_int_t)checkpoint->prune_record.base.number + 1, "head",
-                     sr_audit_link_text(&checkpoint->head, head), "signed_by", signer);
+        report_add_row(rows, "{so sI ss ss}", "source", report_json_text(log->copies[i]->name),
+                       "first", (json_int_t)checkpoint->prune_record.base.number + 1, "head",
+                       sr_audit_link_text(&checkpoint->head, head), "signed_by", signer);
     }
     report_add_row(report_add_table(report, "Policy", "strongroom audit status"), "{sO sI}",
-                 "reads_recorded_below", json_object_get(log->policy, "reads"), "kept_for_days",
-                 json_integer_value(json_object_get(log->policy, "retention_ms")) /
-                     REPORT_DAY_MS);
+                   "reads_recorded_below", json_object_get(log->policy, "reads"), "kept_for_days",
+                   json_integer_value(json_object_get(log->policy, "retention_ms")) /
+                       REPORT_DAY_MS);
     report_add_audit_entries(report, REPORT_TOPIC_POLICY_EXTENDED);
     report_add_audit_entries(report, REPORT_TOPIC_POLICY_REPLACED);
 }
@@ -183,13 +185,14 @@ void report_record_access(struct report *report)
     }
     report_check_audit_coverage(report);
     if (has_reads) {
-        report_add_finding(report, REPORT_OK,
-                     "Reads and writes of %s are recorded. The changes of the policy, above, say "
-                     "since when.",
-                     key);
+        report_add_finding(
+            report, REPORT_OK,
+            "Reads and writes of %s are recorded. The changes of the policy, above, say "
+            "since when.",
+            key);
     } else if (reads != NULL) {
         report_add_finding(report, REPORT_ATTENTION,
-                     "audit.reads does not cover %s: who read it is not known.", key);
+                           "audit.reads does not cover %s: who read it is not known.", key);
     }
     report_add_audit_entries(report, REPORT_TOPIC_RECORD);
 }
@@ -200,7 +203,7 @@ void report_logins(struct report *report)
     report_add_audit_entries(report, REPORT_TOPIC_LOGINS);
     if (report->found[REPORT_TOPIC_DROPPED].count > 0) {
         report_add_finding(report, REPORT_ATTENTION,
-                     "Some refusals were only counted. Logins may be among them.");
+                           "Some refusals were only counted. Logins may be among them.");
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     }
 }

@@ -16,13 +16,13 @@ struct markup {
 };
 
 static const struct markup html = {true,
-                                 {"<h1>", "</h1>\n"},
-                                 {"<h2>", "</h2>\n"},
-                                 {"<p>", "</p>\n"},
-                                 {"<p><code>", "</code></p>\n"},
-                                 {"<h3>", "</h3>\n"}};
+                                   {"<h1>", "</h1>\n"},
+                                   {"<h2>", "</h2>\n"},
+                                   {"<p>", "</p>\n"},
+                                   {"<p><code>", "</code></p>\n"},
+                                   {"<h3>", "</h3>\n"}};
 static const struct markup plain = {false,      {"", "\n"},   {"\n== ", "\n"},
-                                  {"", "\n"}, {"$ ", "\n"}, {"\n", "\n"}};
+                                    {"", "\n"}, {"$ ", "\n"}, {"\n", "\n"}};
 
 static const char page_head[] =
     "<!DOCTYPE html>\n<html lang=en><meta charset=utf-8><title>Strongroom: evidence</title>\n"
@@ -78,8 +78,8 @@ static void print_bytes(const struct markup *markup, struct strongroom_bytes tex
 }
 
 /* Print the text @name of @object, which has no control characters, after its verdict if any. */
-static void print_field(const struct markup *markup, const char *const tags[2], const json_t *object,
-                        const char *name)
+static void print_field(const struct markup *markup, const char *const tags[2],
+                        const json_t *object, const char *name)
 {
     const char *result = json_string_value(json_object_get(object, "verdict"));
     fputs(tags[0], stdout);

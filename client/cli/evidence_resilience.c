@@ -11,7 +11,7 @@
 
 /* The backup at @target that was tested last, with the result @passed; or NULL. */
 static const Strongroom__BackupEntry *last_test(const Strongroom__BackupCatalog *catalog,
-                                                 const char *target, bool passed)
+                                                const char *target, bool passed)
 {
     const Strongroom__BackupEntry *last = NULL;
     for (size_t i = 0; catalog != NULL && i < catalog->n_entry; i++) {
@@ -32,23 +32,24 @@ static void add_target(struct report *report, json_t *rows,
     const Strongroom__BackupEntry *failure = last_test(catalog, target->name, false);
     if (failure != NULL && (success == NULL || failure->tested_ms > success->tested_ms)) {
         report_add_finding(report, REPORT_ATTENTION, "The last restore test at %s failed: %s",
-                     target->name, failure->test_failure);
+                           target->name, failure->test_failure);
     }
-    if (success == NULL || success->tested_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
+    if (success == NULL ||
+        success->tested_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
         report_add_finding(report, REPORT_ATTENTION,
-                     "No restore from %s was proven in the last %d days.", target->name,
-                     RESTORE_TEST_DAYS_MAX);
+                           "No restore from %s was proven in the last %d days.", target->name,
+                           RESTORE_TEST_DAYS_MAX);
     } else if (success->missing_ms != 0) {
         report_add_finding(report, REPORT_ATTENTION, "The proven backup is missing at %s.",
-                     target->name);
+                           target->name);
     }
     if (success != NULL) {
         report_add_row(rows, "{so so sI sI sI so so}", "target", report_json_text(target->name),
-                     "proven", report_json_time(success->tested_ms), "took_ms",
-                     (json_int_t)success->test_duration_ms, "revision", (json_int_t)success->revision,
-                     "bytes", (json_int_t)success->size, "locked_until",
-                     report_json_time(success->locked_until_ms), "restorable_until",
-                     report_json_time(target->restorable_until_ms));
+                       "proven", report_json_time(success->tested_ms), "took_ms",
+                       (json_int_t)success->test_duration_ms, "revision",
+                       (json_int_t)success->revision, "bytes", (json_int_t)success->size,
+                       "locked_until", report_json_time(success->locked_until_ms),
+                       "restorable_until", report_json_time(target->restorable_until_ms));
     }
 }
 
@@ -63,9 +64,10 @@ void report_restore_tests(struct report *report)
         report_add_finding(report, REPORT_ATTENTION, "The node that was asked makes no backups.");
         return;
     }
-    report_add_finding(report, REPORT_OK,
-                 "In a test, the cluster fetches a backup, restores it and compares the state. "
-                 "Whether people still have a recovery key, only strongroom drill shows.");
+    report_add_finding(
+        report, REPORT_OK,
+        "In a test, the cluster fetches a backup, restores it and compares the state. "
+        "Whether people still have a recovery key, only strongroom drill shows.");
     json_t *rows = report_add_table(report, "Restore tests", "strongroom snapshot list");
     for (size_t i = 0; i < status->n_targets; i++) {
         add_target(report, rows, status->catalog, status->targets[i]);
@@ -88,10 +90,11 @@ static void add_zone(struct report *report, json_t *rows, const char *zone)
         }
     }
     report_add_row(rows, "{so so si si sb}", "zone", report_json_text(zone), "members", lost,
-                 "healthy_voters_left", left, "needed", voters / 2 + 1, "goes_on",
-                 left > voters / 2);
+                   "healthy_voters_left", left, "needed", voters / 2 + 1, "goes_on",
+                   left > voters / 2);
     if (left <= voters / 2) {
-        report_add_finding(report, REPORT_ATTENTION, "Without zone \"%s\" the cluster stops.", zone);
+        report_add_finding(report, REPORT_ATTENTION, "Without zone \"%s\" the cluster stops.",
+                           zone);
     }
 }
 
@@ -99,7 +102,8 @@ void report_zones(struct report *report)
 {
     const Members *members = report->members;
     if (members->leader == 0 || !members->has_progress) {
-        report_add_finding(report, REPORT_ATTENTION, "The node that was asked hears from no leader.");
+        report_add_finding(report, REPORT_ATTENTION,
+                           "The node that was asked hears from no leader.");
         return;
     }
     json_t *rows = report_add_table(report, "Zones", "strongroom status");

@@ -64,8 +64,7 @@ static int write_file(struct command_context *ctx, struct progress *progress)
     struct sr_err err = {0};
     snprintf(partial, sizeof(partial), "%s.partial", ctx->file);
     if (access(ctx->file, F_OK) == 0) {
-        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s exists already",
-                              ctx->file);
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s exists already", ctx->file);
     }
     FILE *out = fopen(partial, "wxe");
     if (out == NULL) {

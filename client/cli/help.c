@@ -46,7 +46,8 @@ static struct help_section *add_section(struct help *help, enum help_kind kind)
 }
 
 /* @section is that of the line before, or NULL after an empty one. Returns that of @line. */
-static struct help_section *parse_line(struct help *help, struct help_section *section, const char *line)
+static struct help_section *parse_line(struct help *help, struct help_section *section,
+                                       const char *line)
 {
     size_t indent = strspn(line, " ");
     line += indent;

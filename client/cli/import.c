@@ -63,18 +63,18 @@ static void print_help(void)
 
 static void print_created(const struct import *import, const struct sr_from_etcd *created)
 {
-    output_result(json_pack("{ss so so sI sI}", "type", "made", "member",
-                            text_json_id(created->member_id), "cluster",
-                            text_json_id(created->cluster_id), "versions",
-                            (json_int_t)created->result.versions, "revision",
-                            (json_int_t)created->result.final_revision),
-                  "made %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n"
-                  "  holds        %" PRIu64 " versions, up to revision %" PRId64 "\n"
-                  "  goes on      at revision %" PRId64 "%s\n"
-                  "start strongroomd with %s, look at the records, then let the others join\n",
-                  import->config->data_dir, created->member_id, created->cluster_id,
-                  created->result.versions, created->result.revision, created->result.final_revision,
-                  import->bump > 0 ? ", all before it compacted" : "", import->config_path);
+    output_result(
+        json_pack("{ss so so sI sI}", "type", "made", "member", text_json_id(created->member_id),
+                  "cluster", text_json_id(created->cluster_id), "versions",
+                  (json_int_t)created->result.versions, "revision",
+                  (json_int_t)created->result.final_revision),
+        "made %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n"
+        "  holds        %" PRIu64 " versions, up to revision %" PRId64 "\n"
+        "  goes on      at revision %" PRId64 "%s\n"
+        "start strongroomd with %s, look at the records, then let the others join\n",
+        import->config->data_dir, created->member_id, created->cluster_id, created->result.versions,
+        created->result.revision, created->result.final_revision,
+        import->bump > 0 ? ", all before it compacted" : "", import->config_path);
     if (import->etcd_revision > created->result.revision) {
         fprintf(stderr,
                 "strongroom import: SOMEBODY STILL WRITES TO ETCD: it is at revision %" PRId64
@@ -90,8 +90,8 @@ static int import_snapshot(struct import *import, int fd)
     if (mkdir(import->destination.work, 0700) != 0 && errno != EEXIST) {
         return sr_err_errno(err, SR_IO, errno, "create %s", import->destination.work);
     }
-    int status = sr_from_etcd_create(import->config, &import->destination, fd, import->skip_hash_check,
-                                   import->bump, &created, err);
+    int status = sr_from_etcd_create(import->config, &import->destination, fd,
+                                     import->skip_hash_check, import->bump, &created, err);
     (void)sr_tree_remove(import->destination.work, NULL);
     if (status == SR_OK) {
         print_created(import, &created);
@@ -112,8 +112,8 @@ static int import_cluster(struct import *import)
 {
     struct sr_err *err = &import->err;
     const struct sr_config *config = import->config;
-    int status =
-        sr_destination_resolve(config->data_dir, config->kek_file, "importing", &import->destination, err);
+    int status = sr_destination_resolve(config->data_dir, config->kek_file, "importing",
+                                        &import->destination, err);
     if (status == SR_OK) {
         status = sr_destination_check(&import->destination, err);
     }

@@ -14,7 +14,7 @@
 
 #define CHUNK_BYTES    65536
 #define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
-#define IDLE_FLUSH_MS       50 /* after so long without input, a batch goes as it is */
+#define IDLE_FLUSH_MS  50 /* after so long without input, a batch goes as it is */
 
 /* One pass over the input. */
 struct pass {

@@ -113,7 +113,8 @@ static const char *parse_option(struct command_context *ctx, int option, const c
 }
 
 /* @given has the value of each row of the table, or NULL. */
-static int apply_options(struct command_context *ctx, const struct action *action, const char **given)
+static int apply_options(struct command_context *ctx, const struct action *action,
+                         const char **given)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         if (given[i] == NULL) {
@@ -277,12 +278,13 @@ int command_fail(const struct command_context *ctx)
 }
 
 const void *command_call(struct command_context *ctx, const char *method, enum sr_remote_use use,
-                           const ProtobufCMessage *request,
-                           const ProtobufCMessageDescriptor *response_descriptor)
+                         const ProtobufCMessage *request,
+                         const ProtobufCMessageDescriptor *response_descriptor)
 {
     struct sr_err err = {0};
     open_remote(ctx);
-    const void *message = sr_remote_call(&ctx->remote, method, use, request, response_descriptor, NULL, &err);
+    const void *message =
+        sr_remote_call(&ctx->remote, method, use, request, response_descriptor, NULL, &err);
     if (message == NULL) {
         close_and_exit(ctx, sr_remote_fail(&ctx->remote, &err));
     }

@@ -16,7 +16,7 @@
 
 struct command_context {
     char command[48]; /* for messages: "strongroom lease grant" */
-    char **args;     /* the arguments that are no options, and then NULL */
+    char **args;      /* the arguments that are no options, and then NULL */
     int arg_count;
     struct sr_remote remote;
     struct strongroom_options options; /* as the command line sets them */
@@ -35,7 +35,7 @@ struct command_context {
 
 struct action {
     const char *name; /* NULL: the command has no other action */
-    int min_args;        /* how many words it takes */
+    int min_args;     /* how many words it takes */
     int max_args;
     const char *options; /* their names, besides REMOTE_OPTIONS: "prefix stale" */
     int (*run)(struct command_context *ctx);
@@ -54,8 +54,8 @@ int command_fail(const struct command_context *ctx);
 struct strongroom_bytes command_arg(const struct command_context *ctx, int index);
 /* As sr_remote_call, but a failure is told, and ends the process. */
 const void *command_call(struct command_context *ctx, const char *method, enum sr_remote_use use,
-                           const ProtobufCMessage *request,
-                           const ProtobufCMessageDescriptor *response_descriptor);
+                         const ProtobufCMessage *request,
+                         const ProtobufCMessageDescriptor *response_descriptor);
 /* Wait until the client has work or @fd is readable, but at most @timeout_ms, and do that work.
  * Both may be -1. Returns whether @fd is readable. */
 bool command_poll(struct command_context *ctx, int fd, int timeout_ms);

@@ -22,8 +22,9 @@
 
 static int report_start_failure(const char *command, const char *program)
 {
-    return output_failure(command, errno == ENOENT ? 127 : 126, "check that the command runs by itself",
-                          "%s: %s", program, strerror(errno));
+    return output_failure(command, errno == ENOENT ? 127 : 126,
+                          "check that the command runs by itself", "%s: %s", program,
+                          strerror(errno));
 }
 
 void child_start(struct child *child, const char *command, char **argv, const sigset_t *blocked)

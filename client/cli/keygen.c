@@ -172,8 +172,8 @@ int keygen_recovery(const char *private_path, const char *public_path, struct sr
                                   strlen(texts->private_key), err);
     }
     if (status == SR_OK) {
-        status = sr_newfile_write(public_path, 0444, texts->public_key, strlen(texts->public_key),
-                                  err);
+        status =
+            sr_newfile_write(public_path, 0444, texts->public_key, strlen(texts->public_key), err);
     }
     sr_secret_free(texts, sizeof(*texts));
     return status;

@@ -93,8 +93,8 @@ static void print_put_help(void)
 static int put_value(struct command_context *ctx, struct strongroom_bytes value)
 {
     struct strongroom *client = command_client(ctx);
-    if (strongroom_put(client, command_arg(ctx, 0), value, &ctx->options,
-                       command_result(ctx)) != STRONGROOM_OK) {
+    if (strongroom_put(client, command_arg(ctx, 0), value, &ctx->options, command_result(ctx)) !=
+        STRONGROOM_OK) {
         return command_fail(ctx);
     }
     json_int_t revision = ctx->result->revision;
@@ -106,8 +106,8 @@ static int put_record(struct command_context *ctx)
 {
     if (ctx->arg_count == 2) {
         return ctx->file == NULL ? put_value(ctx, command_arg(ctx, 1))
-                                  : output_failure(ctx->command, EXIT_USAGE, NULL,
-                                                   "VALUE and --file exclude each other");
+                                 : output_failure(ctx->command, EXIT_USAGE, NULL,
+                                                  "VALUE and --file exclude each other");
     }
     struct sr_buf value = {0};
     struct sr_err err = {0};
@@ -191,8 +191,8 @@ static int delete_records(struct command_context *ctx)
         return code;
     }
     struct strongroom *client = command_client(ctx);
-    if (strongroom_delete(client, command_arg(ctx, 0), &ctx->options,
-                          command_result(ctx)) != STRONGROOM_OK) {
+    if (strongroom_delete(client, command_arg(ctx, 0), &ctx->options, command_result(ctx)) !=
+        STRONGROOM_OK) {
         return command_fail(ctx);
     }
     json_int_t count = ctx->result->count;
@@ -252,8 +252,8 @@ static int list_records(struct command_context *ctx)
     options->limit = left <= PAGE_RECORDS_MAX ? options->limit : 0;
     struct output_table table = {0};
     struct strongroom *client = command_client(ctx);
-    enum strongroom_code code = strongroom_range(client, command_arg(ctx, 0), &ctx->stream,
-                                                 options, command_result(ctx));
+    enum strongroom_code code =
+        strongroom_range(client, command_arg(ctx, 0), &ctx->stream, options, command_result(ctx));
     while (code == STRONGROOM_OK && left > 0 && !ferror(stdout)) {
         code = strongroom_next(ctx->stream, NULL, command_result(ctx));
         size_t count = ctx->result->record_count < left ? ctx->result->record_count : left;

@@ -135,7 +135,7 @@ static int list_leases(struct command_context *ctx)
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
     const Etcdserverpb__LeaseLeasesResponse *response =
         command_call(ctx, "/etcdserverpb.Lease/LeaseLeases", REMOTE_READ, &request.base,
-                       &etcdserverpb__lease_leases_response__descriptor);
+                     &etcdserverpb__lease_leases_response__descriptor);
     for (size_t i = 0; i < response->n_leases; i++) {
         uint64_t id = (uint64_t)response->leases[i]->id;
         output_result(json_pack("{so}", "lease", text_json_id(id)), "%" PRIx64 "\n", id);

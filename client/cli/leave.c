@@ -64,7 +64,8 @@ static const char drain_help[] =
 static int drain_member(struct arguments *arguments, struct sr_err *err)
 {
     const Members *members = members_fetch(&arguments->remote, err);
-    const Member *member = members == NULL ? NULL : members_require(members, arguments->member, err);
+    const Member *member =
+        members == NULL ? NULL : members_require(members, arguments->member, err);
     if (member == NULL) {
         return EXIT_FAILED;
     }
@@ -95,7 +96,8 @@ static const char move_help[] =
 static int move_leader(struct arguments *arguments, struct sr_err *err)
 {
     const Members *members = members_fetch(&arguments->remote, err);
-    const Member *member = members == NULL ? NULL : members_require(members, arguments->member, err);
+    const Member *member =
+        members == NULL ? NULL : members_require(members, arguments->member, err);
     if (member == NULL) {
         return EXIT_FAILED;
     }

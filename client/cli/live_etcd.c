@@ -20,7 +20,7 @@
 #include "proto/rpc.pb-c.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
-#define RESPONSE_BYTES_MAX  ((size_t)32 * 1024 * 1024)
+#define RESPONSE_BYTES_MAX ((size_t)32 * 1024 * 1024)
 
 struct fetch {
     struct strongroom *client;
@@ -108,7 +108,7 @@ static int fetch_from(const struct sr_remote *etcd, const char *endpoint, const 
     (void)strongroom_open(&config, &fetch.client, &opened);
     sr_arena_init(&fetch.arena, RESPONSE_BYTES_MAX);
     bool is_complete = has_succeeded(&fetch, opened) && read_revision(&fetch, ret_revision) &&
-                    fetch_snapshot(&fetch) && read_revision(&fetch, ret_revision);
+                       fetch_snapshot(&fetch) && read_revision(&fetch, ret_revision);
     strongroom_close(fetch.client);
     sr_arena_close(&fetch.arena);
     if (is_complete) {

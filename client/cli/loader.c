@@ -12,12 +12,12 @@
 void loader_open(struct loader *loader, struct command_context *ctx, int64_t total)
 {
     command_client(ctx);
-    *loader = (struct loader){.ctx = ctx,
-                              .progress = {.verb = "imported", .total = total},
-                              .txn = strongroom_txn_new()};
+    *loader = (struct loader){
+        .ctx = ctx, .progress = {.verb = "imported", .total = total}, .txn = strongroom_txn_new()};
 }
 
-static void handle_result(struct loader *loader, const struct strongroom_result *result, size_t count)
+static void handle_result(struct loader *loader, const struct strongroom_result *result,
+                          size_t count)
 {
     if (loader->exit_code != EXIT_DONE) {
         return;
@@ -27,8 +27,7 @@ static void handle_result(struct loader *loader, const struct strongroom_result 
         return;
     }
     char hint[320];
-    snprintf(hint, sizeof(hint),
-             "%s. Some records may be written: then import all of them again",
+    snprintf(hint, sizeof(hint), "%s. Some records may be written: then import all of them again",
              result->code == STRONGROOM_OUTCOME_UNKNOWN ? "look at `strongroom status`"
                                                         : sr_remote_hint(result));
     progress_clear();
@@ -101,8 +100,7 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
         return;
     }
     if (size > BATCH_BYTES_MAX) { /* the largest records do not fit into a transaction */
-        (void)strongroom_put(loader->ctx->client, key, value, NULL,
-                             command_result(loader->ctx));
+        (void)strongroom_put(loader->ctx->client, key, value, NULL, command_result(loader->ctx));
         handle_result(loader, loader->ctx->result, 1);
         return;
     }

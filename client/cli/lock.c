@@ -163,9 +163,8 @@ static void on_read(void *arg, const struct strongroom_result *result)
     struct strongroom_options options = {
         .revision = result->revision + 1, .done = on_change, .arg = holder};
     holder->is_lost |= result->code == STRONGROOM_EXPIRED;
-    if (result->code != STRONGROOM_OK ||
-        strongroom_watch(ctx->client, key_of(holder), &ctx->stream, &options, NULL) !=
-            STRONGROOM_OK) {
+    if (result->code != STRONGROOM_OK || strongroom_watch(ctx->client, key_of(holder), &ctx->stream,
+                                                          &options, NULL) != STRONGROOM_OK) {
         schedule_rewatch(holder);
     }
 }
@@ -225,7 +224,7 @@ static const char *stop_reason(const struct holder *holder)
         return "the lock could not be renewed in time";
     }
     bool is_unwatched = holder->unwatched_ms != 0 &&
-                    supervisor_now_ms() - holder->unwatched_ms > ttl_ms(holder) * 3 / 4;
+                        supervisor_now_ms() - holder->unwatched_ms > ttl_ms(holder) * 3 / 4;
     return is_unwatched ? "the lock could not be watched" : NULL;
 }
 

@@ -216,7 +216,8 @@ static int remove_member(struct arguments *arguments)
 {
     struct sr_err err = {0};
     const Members *members = members_fetch(&arguments->remote, &err);
-    const Member *member = members == NULL ? NULL : members_require(members, arguments->member, &err);
+    const Member *member =
+        members == NULL ? NULL : members_require(members, arguments->member, &err);
     if (member == NULL) {
         return report_failure(arguments, &err);
     }
@@ -338,8 +339,8 @@ static int parse_options(int argc, char **argv, const struct subcommand *subcomm
         }
     }
     if (argc - optind != (subcommand->takes_member ? 1 : 0)) {
-        return usage_error(arguments, subcommand->takes_member ? "name one member"
-                                                                 : "it takes no arguments");
+        return usage_error(arguments,
+                           subcommand->takes_member ? "name one member" : "it takes no arguments");
     }
     arguments->member = subcommand->takes_member ? argv[optind] : NULL;
     return EXIT_DONE;

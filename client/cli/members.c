@@ -81,7 +81,8 @@ static bool has_client_url(const Member *member, const char *url)
     return false;
 }
 
-void members_exclude_endpoint(struct sr_remote *remote, const Members *members, const Member *member)
+void members_exclude_endpoint(struct sr_remote *remote, const Members *members,
+                              const Member *member)
 {
     char *urls[SR_ENDPOINTS_MAX];
     size_t count = 0;

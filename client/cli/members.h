@@ -22,7 +22,8 @@ const Member *members_require(const Members *members, const char *name_or_id, st
 const Member *members_by_id(const Members *members, uint64_t id);
 /* Do not ask @member any more, since it is about to stop. Use the other endpoints, or if there are
  * none, the client URLs of the other members. */
-void members_exclude_endpoint(struct sr_remote *remote, const Members *members, const Member *member);
+void members_exclude_endpoint(struct sr_remote *remote, const Members *members,
+                              const Member *member);
 /* Remove @member from the cluster, and print that. */
 int members_remove(struct sr_remote *remote, const Member *member, bool force, struct sr_err *err);
 /* Its role now, and the one that it will get: "voter", "learner", "voter-to-be". In brackets when

@@ -60,7 +60,7 @@ struct arguments {
     const char *dir;
     struct sr_certificate_request request;
     bool has_names;      /* --dns or --ip was given */
-    bool is_crl;        /* revoke or crl */
+    bool is_crl;         /* revoke or crl */
     const char *revoked; /* a file, or NULL */
 };
 

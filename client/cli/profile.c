@@ -17,7 +17,7 @@
 #include "client/cli/node_settings.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-#define FILE_HINT     "mend the file, or name another one in STRONGROOM_PROFILES"
+#define FILE_HINT       "mend the file, or name another one in STRONGROOM_PROFILES"
 
 static void print_help(void)
 {
@@ -78,8 +78,8 @@ static int save_file(const json_t *file, struct sr_err *err)
 }
 
 /* @edit returns an exit code, and tells its own failure. */
-static int change_file(struct command_context *ctx, int (*edit)(struct command_context *ctx, json_t *file),
-                       const char *done)
+static int change_file(struct command_context *ctx,
+                       int (*edit)(struct command_context *ctx, json_t *file), const char *done)
 {
     struct sr_err err = {0};
     int fd = lock_directory(&err);

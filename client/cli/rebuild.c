@@ -109,7 +109,8 @@ static int write_file(struct rebuild *rebuild, const char *name, const char *tex
     char path[PATH_MAX + 16];
     snprintf(path, sizeof(path), "%s/%s", rebuild->destination.path, name);
     int status = sr_newfile_write(path, 0600, text, size, &rebuild->err);
-    return status == SR_OK ? sr_destination_chown(&rebuild->destination, path, &rebuild->err) : status;
+    return status == SR_OK ? sr_destination_chown(&rebuild->destination, path, &rebuild->err)
+                           : status;
 }
 
 /* Write what the next start needs to join (node/cluster/rejoin.h): the token, and whom to ask. */
@@ -251,13 +252,14 @@ static int rebuild_node(struct rebuild *rebuild)
     if (status != SR_OK) {
         return status;
     }
-    status = sr_destination_resolve(config->data_dir, config->kek_file, "rebuilding", &rebuild->destination,
-                           &rebuild->err);
+    status = sr_destination_resolve(config->data_dir, config->kek_file, "rebuilding",
+                                    &rebuild->destination, &rebuild->err);
     if (status != SR_OK) {
         return status;
     }
     const Members *members = members_fetch(&rebuild->remote, &rebuild->err);
-    if (members != NULL && rebuild->remote.endpoints_guessed && !is_same_cluster(config->cluster.join, members)) {
+    if (members != NULL && rebuild->remote.endpoints_guessed &&
+        !is_same_cluster(config->cluster.join, members)) {
         sr_err_set(&rebuild->err, SR_REJECTED, "%s: its cluster has none of cluster.join.peers",
                    rebuild->remote.last_endpoint);
         members = NULL;

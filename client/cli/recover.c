@@ -28,10 +28,10 @@ struct recover {
     char *dirs[SR_MEMBERS_MAX];
     struct sr_master_key_source master_keys[SR_MEMBERS_MAX];
     struct sr_recovery_source sources[SR_MEMBERS_MAX];
-    size_t source_count;  /* how many survivors the command line names */
-    size_t opened; /* how many of them must be closed */
+    size_t source_count; /* how many survivors the command line names */
+    size_t opened;       /* how many of them must be closed */
     bool report_only;
-    bool confirmed_gone;             /* --i-know-they-are-gone */
+    bool confirmed_gone;               /* --i-know-they-are-gone */
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
 };
@@ -117,7 +117,7 @@ static int open_sources(struct recover *recover)
         snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->destination.work, i);
         recover->opened = i + 1; /* it must be closed even if it cannot be opened */
         int status = sr_recovery_source_open(recover->dirs[i], recover->master_keys[i], copy,
-                                      &recover->sources[i], &recover->err);
+                                             &recover->sources[i], &recover->err);
         if (status != SR_OK) {
             return status;
         }
@@ -140,7 +140,7 @@ static void print_line(const char *text)
 static int check_old_cluster_down(struct recover *recover)
 {
     if (sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
-                                 print_line) == 0) {
+                                       print_line) == 0) {
         return SR_OK;
     }
     if (recover->confirmed_gone) {
@@ -156,7 +156,7 @@ static int make_cluster(struct recover *recover)
 {
     struct sr_recovery_source *best =
         &recover->sources[sr_recovery_source_best(recover->sources, recover->opened) -
-                            recover->sources];
+                          recover->sources];
     print_best_source(recover, best);
     if (recover->report_only) {
         return SR_OK;
@@ -170,12 +170,14 @@ static int make_cluster(struct recover *recover)
         return status;
     }
     struct sr_recovered created;
-    status = sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err);
+    status =
+        sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err);
     if (status != SR_OK) {
         return status;
     }
-    output_result(json_pack("{ss so so sI}", "type", "made", "member", text_json_id(created.member_id),
-                            "cluster", text_json_id(created.cluster_id), "revision",
+    output_result(json_pack("{ss so so sI}", "type", "made", "member",
+                            text_json_id(created.member_id), "cluster",
+                            text_json_id(created.cluster_id), "revision",
                             (json_int_t)created.revision),
                   "\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64
                   ", entry %" PRIu64 ", revision %" PRId64 "\n"
@@ -188,8 +190,8 @@ static int make_cluster(struct recover *recover)
 static int recover_cluster(struct recover *recover)
 {
     const struct sr_config *config = recover->config;
-    int status = sr_destination_resolve(config->data_dir, config->kek_file, "recovering", &recover->destination,
-                               &recover->err);
+    int status = sr_destination_resolve(config->data_dir, config->kek_file, "recovering",
+                                        &recover->destination, &recover->err);
     if (status != SR_OK) {
         return status;
     }

@@ -39,9 +39,9 @@ static bool report(const struct node_call *node_call)
     json_t *object = json_pack("{sssssbss*}", "member", node_call->name, "endpoint", node_call->url,
                                "reloaded", done, "error", done ? NULL : error);
     output_result(NULL, "%s: %s%s\n", node_call->name,
-                  !done                   ? "NOT RELOADED: "
+                  !done                     ? "NOT RELOADED: "
                   : response->n_changed > 0 ? "reloaded"
-                                          : "nothing has changed",
+                                            : "nothing has changed",
                   error);
     if (done) {
         put_names(object, "changed", "changed", response->changed, response->n_changed);
@@ -57,9 +57,9 @@ int command_reload(int argc, char **argv)
     Strongroom__V1__ReloadRequest request = STRONGROOM__V1__RELOAD_REQUEST__INIT;
     struct sr_remote remote = {.command = "strongroom reload"};
     struct broadcast broadcast = {.remote = &remote,
-                                .method = "/strongroom.v1.Node/Reload",
-                                .request = &request.base,
-                                .response = &strongroom__v1__reload_response__descriptor};
+                                  .method = "/strongroom.v1.Node/Reload",
+                                  .request = &request.base,
+                                  .response = &strongroom__v1__reload_response__descriptor};
     int code = broadcast_open(argc, argv, print_help, &broadcast, NULL);
     if (code == EXIT_DONE) {
         sr_remote_allow_key_source(&remote, 1); /* a node tests a new kek_command */

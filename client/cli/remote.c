@@ -13,11 +13,11 @@
 #include "client/cli/input.h"
 #include "client/cli/node_settings.h"
 
-#define DEFAULT_ENDPOINT "https://127.0.0.1:2379"
-#define DEFAULT_TIMEOUT  "10"
+#define DEFAULT_ENDPOINT   "https://127.0.0.1:2379"
+#define DEFAULT_TIMEOUT    "10"
 #define RESPONSE_BYTES_MAX ((size_t)256 * 1024 * 1024)
-#define PASSWORD_HINT  "type it at a terminal, or use --password-file or STRONGROOM_PASSWORD"
-#define SETTINGS_HINT  "`strongroom profile --help` says where settings come from"
+#define PASSWORD_HINT      "type it at a terminal, or use --password-file or STRONGROOM_PASSWORD"
+#define SETTINGS_HINT      "`strongroom profile --help` says where settings come from"
 
 static int parse_timeout(struct sr_remote *remote, const char *text)
 {

@@ -57,19 +57,19 @@ struct sr_remote {
     const char *profile;     /* as settings_complete takes it */
     const char *node_config; /* a path, in place of the current profile; or NULL */
     bool is_node_lost;       /* do not ask that node; guess the others if need be */
-    bool endpoints_guessed;         /* then the caller must check which cluster answers */
-    bool skip_login;   /* whatever the settings say: a login needs a majority */
+    bool endpoints_guessed;  /* then the caller must check which cluster answers */
+    bool skip_login;         /* whatever the settings say: a login needs a majority */
     const char *settings[SETTING_COUNT];
     char *password; /* secret memory; NULL: nobody logs in */
     char *endpoints[SR_ENDPOINTS_MAX];
     size_t endpoint_count;
     unsigned timeout_ms;
     bool has_default_timeout;  /* no option, variable, or profile gave one */
-    const char *last_endpoint;      /* the endpoint that answered last */
+    const char *last_endpoint; /* the endpoint that answered last */
     struct strongroom *client; /* of the endpoint client_url: a command that polls logs in once */
     char *client_url;
     enum strongroom_code code; /* of the last call */
-    const char *hint;        /* NULL: that call has not failed */
+    const char *hint;          /* NULL: that call has not failed */
     struct sr_arena arena;     /* holds the answers */
 };
 
@@ -91,9 +91,9 @@ struct strongroom_config sr_remote_config(const struct sr_remote *remote);
 void sr_remote_redirect(struct sr_remote *remote, char *const *urls, size_t count);
 
 enum sr_remote_use {
-    REMOTE_READ,       /* if there is no answer, or it is UNAVAILABLE, try the next endpoint */
-    REMOTE_IDEMPOTENT, /* the same, for a change that may happen twice */
-    REMOTE_CHANGE,     /* try the next one only if the call certainly had no effect */
+    REMOTE_READ,        /* if there is no answer, or it is UNAVAILABLE, try the next endpoint */
+    REMOTE_IDEMPOTENT,  /* the same, for a change that may happen twice */
+    REMOTE_CHANGE,      /* try the next one only if the call certainly had no effect */
     REMOTE_ANY_CAPABLE, /* likewise, and after FAILED_PRECONDITION: it depends on the node */
 };
 

@@ -95,7 +95,8 @@ int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
 /* Whether the same call may be tried at the next endpoint. */
 static bool can_try_next(const struct strongroom_result *result, enum sr_remote_use use)
 {
-    bool is_unavailable = result->code == STRONGROOM_UNAVAILABLE || result->code == STRONGROOM_TIMEOUT;
+    bool is_unavailable =
+        result->code == STRONGROOM_UNAVAILABLE || result->code == STRONGROOM_TIMEOUT;
     if ((is_unavailable && result->grpc_code == 0) || is_error(result, SR_API_UNHEALTHY) ||
         is_error(result, SR_API_NOT_FOR_LEARNER) || is_error(result, SR_API_STOPPED)) {
         return true;
@@ -109,14 +110,15 @@ static bool can_try_next(const struct strongroom_result *result, enum sr_remote_
 }
 
 static void append_error(struct sr_err *err, const struct sr_remote *remote,
-                       const struct strongroom_result *result)
+                         const struct strongroom_result *result)
 {
     size_t used = strlen(err->text);
     char code[32] = "";
     if (result->grpc_code != 0) {
         snprintf(code, sizeof(code), " (%s)", grpc_code_name(result->grpc_code));
     }
-    const char *named = result->grpc_code == 0 ? strstr(result->message, remote->last_endpoint) : NULL;
+    const char *named =
+        result->grpc_code == 0 ? strstr(result->message, remote->last_endpoint) : NULL;
     snprintf(err->text + used, sizeof(err->text) - used, "%s%s%s%s%s%s", used == 0 ? "" : "; ",
              named != NULL ? "" : remote->last_endpoint, named != NULL ? "" : ": ",
              named != NULL ? named : result->message, code,
@@ -127,9 +129,9 @@ static void append_error(struct sr_err *err, const struct sr_remote *remote,
 /* ---- Calls ---- */
 
 static ProtobufCMessage *unpack_response(struct sr_remote *remote,
-                                     const struct strongroom_result *result,
-                                     const ProtobufCMessageDescriptor *descriptor,
-                                     struct sr_err *err)
+                                         const struct strongroom_result *result,
+                                         const ProtobufCMessageDescriptor *descriptor,
+                                         struct sr_err *err)
 {
     struct sr_err reason = {0};
     ProtobufCMessage *message =
@@ -153,8 +155,9 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
  * effect. */
 static bool is_transient(const struct strongroom_result *result)
 {
-    return is_error(result, SR_API_MEMBERSHIP_UNKNOWN) || is_error(result, SR_API_BACKUP_NO_CATALOG) ||
-           is_error(result, SR_API_MEMBER_LEAVING) || is_error(result, SR_API_AUTH_PENDING);
+    return is_error(result, SR_API_MEMBERSHIP_UNKNOWN) ||
+           is_error(result, SR_API_BACKUP_NO_CATALOG) || is_error(result, SR_API_MEMBER_LEAVING) ||
+           is_error(result, SR_API_AUTH_PENDING);
 }
 
 /* One call, and its result. */

@@ -32,7 +32,8 @@ static int find_destination(struct restore *restore)
     struct sr_config *config = restore->config;
     const char *path = restore->to != NULL ? restore->to : config->data_dir;
     restore->data_dir = config->data_dir;
-    int status = sr_destination_resolve(path, config->kek_file, "restoring", &restore->destination, &restore->err);
+    int status = sr_destination_resolve(path, config->kek_file, "restoring", &restore->destination,
+                                        &restore->err);
     config->data_dir = restore->destination.path;
     return status;
 }
@@ -193,8 +194,8 @@ static void print_created(const struct restore *restore, const struct sr_restore
                                                        : sr_plan_time(sr_plan_base(restore->plan)),
                                   when));
     output_result(NULL, "  state hash   ");
-    for (size_t i = 0; created->result.state_hash_is_verified && i < sizeof(created->result.keyed_state);
-         i++) {
+    for (size_t i = 0;
+         created->result.state_hash_is_verified && i < sizeof(created->result.keyed_state); i++) {
         output_result(NULL, "%02x", created->result.keyed_state[i]);
     }
     output_result(NULL, "%s\n",
@@ -222,13 +223,15 @@ static void print_created(const struct restore *restore, const struct sr_restore
 
 /* With --salvage, leave out the archive that @failed describes, if it is damaged, and ask for
  * another plan. */
-static void handle_fetch_failure(struct restore *restore, const struct sr_manifest *failed, int status)
+static void handle_fetch_failure(struct restore *restore, const struct sr_manifest *failed,
+                                 int status)
 {
     if (failed == NULL || (status != SR_CORRUPT && status != SR_NOT_FOUND)) {
         return;
     }
     suggest_salvage(restore);
-    if (!restore->plan_options.salvage || restore->plan_options.excluded_count == RESTORE_EXCLUDED_MAX) {
+    if (!restore->plan_options.salvage ||
+        restore->plan_options.excluded_count == RESTORE_EXCLUDED_MAX) {
         return;
     }
     restore_print_error(restore->err.text);
@@ -247,16 +250,16 @@ static int execute_plan(struct restore *restore)
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
                                                                : restore->destination.work};
     struct sr_restore request = {.config = restore->config,
-                              .plan = restore->plan,
-                              .targets = targets_of(restore),
-                              .fetch = &fetch,
-                              .keys = &keys,
-                              .subjects = restore->source.subjects,
-                              .dest = &restore->destination,
-                              .bump = restore->bump,
-                              .fetched = restore_progress_fetch,
-                              .staged = restore_progress_stage,
-                              .arg = &progress};
+                                 .plan = restore->plan,
+                                 .targets = targets_of(restore),
+                                 .fetch = &fetch,
+                                 .keys = &keys,
+                                 .subjects = restore->source.subjects,
+                                 .dest = &restore->destination,
+                                 .bump = restore->bump,
+                                 .fetched = restore_progress_fetch,
+                                 .staged = restore_progress_stage,
+                                 .arg = &progress};
     struct sr_restored created;
     restore_progress_begin(&progress, "restore", restore->plan);
     int status = sr_restore_fetch(&request, err);

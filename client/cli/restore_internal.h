@@ -30,10 +30,11 @@ struct restore {
     int64_t parallel;                        /* how often */
     struct sr_plan *plan;
     struct sr_destination destination; /* of data_dir */
-    char *data_dir;        /* the configuration's own, put back before that is freed */
+    char *data_dir;                    /* the configuration's own, put back before that is freed */
     int lock_fd;
-    struct sr_plan_exclusion excluded[RESTORE_EXCLUDED_MAX]; /* damaged archives that are left out */
-    bool needs_replan;                                  /* one more is damaged: make another plan */
+    struct sr_plan_exclusion
+        excluded[RESTORE_EXCLUDED_MAX]; /* damaged archives that are left out */
+    bool needs_replan;                  /* one more is damaged: make another plan */
     struct sr_err err;
 };
 

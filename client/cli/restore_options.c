@@ -87,10 +87,11 @@ static int parse_restore_point(struct restore *restore, const char *value)
         restore->plan_options.revision = revision;
         return EXIT_DONE;
     }
-    return sr_rfc3339_parse(value, &restore->plan_options.time_ms) && restore->plan_options.time_ms > 0
+    return sr_rfc3339_parse(value, &restore->plan_options.time_ms) &&
+                   restore->plan_options.time_ms > 0
                ? EXIT_DONE
                : usage_error("at", value,
-                               "this must be a revision, or a time such as 2026-11-23T04:05:06Z");
+                             "this must be a revision, or a time such as 2026-11-23T04:05:06Z");
 }
 
 static int parse_option(struct restore *restore, int option, const char *value)

@@ -16,9 +16,9 @@ struct restore_progress {
     const struct sr_plan *plan;
     const char *command;
     bool terminal;
-    uint64_t printed_ns; /* when it was last printed */
-    size_t step;      /* the step of the plan that is being restored */
-    uint64_t previous_bytes;  /* bytes of the steps before it */
+    uint64_t printed_ns;     /* when it was last printed */
+    size_t step;             /* the step of the plan that is being restored */
+    uint64_t previous_bytes; /* bytes of the steps before it */
 };
 void restore_progress_begin(struct restore_progress *progress, const char *command,
                             const struct sr_plan *plan);

@@ -16,7 +16,7 @@
 
 /* Copy the entries of the list at @path, if there is one, and get its number. */
 static int copy_entries(X509_CRL *list, const struct issuer *issuer, const char *path,
-                      long *ret_number, struct sr_err *err)
+                        long *ret_number, struct sr_err *err)
 {
     if (access(path, F_OK) != 0 && errno == ENOENT) {
         return SR_OK;

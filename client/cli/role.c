@@ -49,7 +49,8 @@ void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end)
 }
 
 /* The keys that the last word and the options name. The permission points into @end. */
-static Authpb__Permission permission_from_args(const struct command_context *ctx, struct sr_buf *end)
+static Authpb__Permission permission_from_args(const struct command_context *ctx,
+                                               struct sr_buf *end)
 {
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
     char *key = ctx->args[ctx->arg_count - 1];
@@ -152,7 +153,7 @@ static int get_role(struct command_context *ctx)
     request.role = ctx->args[0];
     const Etcdserverpb__AuthRoleGetResponse *response =
         command_call(ctx, AUTH_SERVICE "RoleGet", REMOTE_READ, &request.base,
-                       &etcdserverpb__auth_role_get_response__descriptor);
+                     &etcdserverpb__auth_role_get_response__descriptor);
     struct output_table table = {0};
     if (!output_is_json()) {
         output_table_open(&table, titles, 3);
@@ -183,7 +184,7 @@ static int list_roles(struct command_context *ctx)
     Etcdserverpb__AuthRoleListRequest request = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
     const Etcdserverpb__AuthRoleListResponse *response =
         command_call(ctx, AUTH_SERVICE "RoleList", REMOTE_READ, &request.base,
-                       &etcdserverpb__auth_role_list_response__descriptor);
+                     &etcdserverpb__auth_role_list_response__descriptor);
     return auth_print_names("roles", response->roles, response->n_roles);
 }
 

@@ -14,7 +14,7 @@
 #include "proto/limits.h"
 #include "storage/backup/rfc3339.h"
 
-#define SERVICE   "/strongroom.v1.Keys/"
+#define SERVICE   "/strongroom.v1.Encryption/"
 #define PAUSE_MS  500
 #define START_S   (10 + SR_SHELL_TIMEOUT_S) /* a restart runs the kek_command */
 #define SECOND_NS UINT64_C(1000000000)
@@ -54,12 +54,13 @@ struct member_call {
     struct sr_remote remote;
     struct sr_err err;
     struct output_table table; /* of all members */
-    uint64_t restart_deadline_ns; /* until then, an endpoint that does not answer may be starting anew */
-    uint64_t deadline_ns;  /* when waiting ends */
+    uint64_t
+        restart_deadline_ns; /* until then, an endpoint that does not answer may be starting anew */
+    uint64_t deadline_ns;    /* when waiting ends */
 };
 
-static const Keys *call_member(struct member_call *member_call, const char *method, enum sr_remote_use use,
-                       const ProtobufCMessage *request)
+static const Keys *call_member(struct member_call *member_call, const char *method,
+                               enum sr_remote_use use, const ProtobufCMessage *request)
 {
     return (const Keys *)sr_remote_call(&member_call->remote, method, use, request,
                                         &strongroom__v1__key_list_response__descriptor, NULL,
@@ -101,7 +102,8 @@ static void print_active_key(const Keys *keys, const char *kind)
                   key->fingerprint);
 }
 
-static bool is_selected(const struct command_context *ctx, const Members *members, const Member *member)
+static bool is_selected(const struct command_context *ctx, const Members *members,
+                        const Member *member)
 {
     for (int i = 0; i < ctx->arg_count; i++) {
         if (members_find(members, ctx->args[i]) == member) {
@@ -113,7 +115,8 @@ static bool is_selected(const struct command_context *ctx, const Members *member
 }
 
 /* Do @work with the members that the words name, or with all. Returns the exit code. */
-static int for_each_member(struct member_call *member_call, bool (*work)(struct member_call *member_call))
+static int for_each_member(struct member_call *member_call,
+                           bool (*work)(struct member_call *member_call))
 {
     struct command_context *ctx = member_call->ctx;
     int code = sr_remote_open(&ctx->remote, ctx->command);
@@ -127,7 +130,8 @@ static int for_each_member(struct member_call *member_call, bool (*work)(struct 
         members = members_fetch(&ctx->remote, &member_call->err);
     }
     for (int i = 0; members != NULL && i < ctx->arg_count; i++) {
-        members = members_require(members, ctx->args[i], &member_call->err) == NULL ? NULL : members;
+        members =
+            members_require(members, ctx->args[i], &member_call->err) == NULL ? NULL : members;
     }
     if (members == NULL) {
         return sr_remote_fail(&ctx->remote, &member_call->err);
@@ -250,8 +254,8 @@ static int rotate_keys(struct command_context *ctx)
                               "all members have the same archive secret: name none");
     }
     print_active_key(command_call(ctx, SERVICE "Rotate", REMOTE_CHANGE, &request.base,
-                            &strongroom__v1__key_list_response__descriptor),
-             request.kind);
+                                  &strongroom__v1__key_list_response__descriptor),
+                     request.kind);
     return EXIT_DONE;
 }
 
@@ -299,7 +303,8 @@ static bool wait_for_one(struct member_call *member_call)
 static int wait_for_keys(struct command_context *ctx)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    struct member_call member_call = {.ctx = ctx, .restart_deadline_ns = now_ns + START_S * SECOND_NS};
+    struct member_call member_call = {.ctx = ctx,
+                                      .restart_deadline_ns = now_ns + START_S * SECOND_NS};
     member_call.deadline_ns =
         ctx->wait_seconds == 0 ? UINT64_MAX : now_ns + (uint64_t)ctx->wait_seconds * SECOND_NS;
     return for_each_member(&member_call, wait_for_one);

@@ -27,12 +27,15 @@ static void print_help(void)
 static void wait_until_closed(struct node_call *node_call)
 {
     const struct broadcast *broadcast = node_call->broadcast;
-    uint64_t deadline_ns = sr_clock_monotonic_ns() + node_call->remote.timeout_ms * UINT64_C(1000000);
+    uint64_t deadline_ns =
+        sr_clock_monotonic_ns() + node_call->remote.timeout_ms * UINT64_C(1000000);
     while (sr_clock_monotonic_ns() < deadline_ns) {
         (void)sr_clock_sleep(POLL_MS, NULL);
-        if (sr_remote_call(&node_call->remote, broadcast->method, REMOTE_IDEMPOTENT, broadcast->request,
-                           broadcast->response, NULL, &node_call->err) == NULL &&
-            node_call->remote.code == STRONGROOM_UNAVAILABLE && sr_clock_monotonic_ns() < deadline_ns) {
+        if (sr_remote_call(&node_call->remote, broadcast->method, REMOTE_IDEMPOTENT,
+                           broadcast->request, broadcast->response, NULL,
+                           &node_call->err) == NULL &&
+            node_call->remote.code == STRONGROOM_UNAVAILABLE &&
+            sr_clock_monotonic_ns() < deadline_ns) {
             return;
         }
     }
@@ -48,8 +51,9 @@ static int report(const struct broadcast *broadcast)
         bool done = node_call->response != NULL;
         if (!node_call->is_duplicate) {
             failed += !done;
-            output_result(json_pack("{sssssbss*}", "member", node_call->name, "endpoint", node_call->url,
-                                    "sealed", done, "error", done ? NULL : node_call->err.text),
+            output_result(json_pack("{sssssbss*}", "member", node_call->name, "endpoint",
+                                    node_call->url, "sealed", done, "error",
+                                    done ? NULL : node_call->err.text),
                           "%s: %s%s\n", node_call->name,
                           done ? "sealed" : "NOT CONFIRMED: ", done ? "" : node_call->err.text);
         }
@@ -68,10 +72,10 @@ int command_seal(int argc, char **argv)
     Strongroom__V1__SealRequest request = STRONGROOM__V1__SEAL_REQUEST__INIT;
     struct sr_remote remote = {.command = "strongroom seal", .skip_login = true};
     struct broadcast broadcast = {.remote = &remote,
-                                .method = "/strongroom.v1.Node/Seal",
-                                .request = &request.base,
-                                .response = &strongroom__v1__seal_response__descriptor,
-                                .on_response = wait_until_closed};
+                                  .method = "/strongroom.v1.Node/Seal",
+                                  .request = &request.base,
+                                  .response = &strongroom__v1__seal_response__descriptor,
+                                  .on_response = wait_until_closed};
     int code = broadcast_open(argc, argv, print_help, &broadcast, &request.reason);
     if (code == EXIT_DONE) {
         code = broadcast_call(&broadcast);

@@ -26,8 +26,8 @@ const struct setting_name setting_names[SETTING_COUNT] = {
 const char *settings_path(void)
 {
     static const char *const locations[][2] = {{"STRONGROOM_PROFILES", ""},
-                                            {"XDG_CONFIG_HOME", "/strongroom/profiles.json"},
-                                            {"HOME", "/.config/strongroom/profiles.json"}};
+                                               {"XDG_CONFIG_HOME", "/strongroom/profiles.json"},
+                                               {"HOME", "/.config/strongroom/profiles.json"}};
     static char path[PATH_MAX];
     for (size_t i = 0; i < sizeof(locations) / sizeof(locations[0]) && *path == 0; i++) {
         const char *value = getenv(locations[i][0]);

@@ -21,7 +21,7 @@
 
 #define DEFAULT_TIMEOUT_S 3600
 #define TIMEOUT_MAX_S     (7 * 24 * 3600)
-#define PAUSE_MS           200
+#define PAUSE_MS          200
 
 struct arguments {
     struct sr_remote remote;
@@ -92,7 +92,8 @@ static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err 
         remote, "BackupStatus", REMOTE_READ, &request.base,
         &strongroom__v1__backup_status_response__descriptor, NULL, err);
     if (status != NULL && status->catalog == NULL) {
-        (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue", remote->last_endpoint);
+        (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue",
+                         remote->last_endpoint);
         return NULL;
     }
     return status;
@@ -114,7 +115,8 @@ static uint64_t count_completed(const Strongroom__BackupCatalog *catalog, const 
     return chain == NULL ? 0 : chain->completed;
 }
 
-static void init_expected(const Strongroom__V1__BackupCreateResponse *response, struct expected *expected)
+static void init_expected(const Strongroom__V1__BackupCreateResponse *response,
+                          struct expected *expected)
 {
     for (size_t i = 0; i < response->n_targets && i < SR_BACKUP_TARGETS_MAX; i++) {
         (void)snprintf(expected->names[i], sizeof(expected->names[i]), "%s", response->targets[i]);
@@ -155,7 +157,8 @@ static int await_backups(struct arguments *arguments, const struct expected *exp
                          struct sr_err *err)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + arguments->timeout_s * UINT64_C(1000000000);
-    char last_warning[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {""}; /* the last: of the cluster */
+    char last_warning[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {
+        ""}; /* the last: of the cluster */
     while (sr_clock_monotonic_ns() < deadline_ns) {
         sr_arena_reset(&arguments->remote.arena);
         const BackupStatus *status = fetch_status(&arguments->remote, err);
@@ -166,8 +169,8 @@ static int await_backups(struct arguments *arguments, const struct expected *exp
                 output_result(json_pack("{ss sI sI}", "target", expected->names[i], "snapshot",
                                         (json_int_t)chain->last_sequence, "revision",
                                         (json_int_t)chain->until_revision),
-                              "%s: snapshot %" PRIu64 ", revision %" PRId64 "\n", expected->names[i],
-                              chain->last_sequence, chain->until_revision);
+                              "%s: snapshot %" PRIu64 ", revision %" PRId64 "\n",
+                              expected->names[i], chain->last_sequence, chain->until_revision);
             }
             return EXIT_DONE;
         }
@@ -236,10 +239,12 @@ static int show_status(struct arguments *arguments, struct sr_err *err)
 
 static int remove_target(struct arguments *arguments, struct sr_err *err)
 {
-    Strongroom__V1__BackupRemoveTargetRequest request = STRONGROOM__V1__BACKUP_REMOVE_TARGET_REQUEST__INIT;
+    Strongroom__V1__BackupRemoveTargetRequest request =
+        STRONGROOM__V1__BACKUP_REMOVE_TARGET_REQUEST__INIT;
     request.target = (char *)(uintptr_t)arguments->target;
     if (sr_remote_call(&arguments->remote, "BackupRemoveTarget", REMOTE_CHANGE, &request.base,
-                       &strongroom__v1__backup_remove_target_response__descriptor, NULL, err) == NULL) {
+                       &strongroom__v1__backup_remove_target_response__descriptor, NULL,
+                       err) == NULL) {
         return EXIT_FAILED;
     }
     output_result(json_pack("{ss ss}", "done", "forgotten", "name", arguments->target),
@@ -255,9 +260,9 @@ static const struct {
     int min_args; /* how many words may follow the name */
     int max_args;
 } subcommands[] = {{"now", create_backup, 0, 0},
-             {"list", list_backups, 0, 1},
-             {"status", show_status, 0, 0},
-             {"forget", remove_target, 1, 1}};
+                   {"list", list_backups, 0, 1},
+                   {"status", show_status, 0, 0},
+                   {"forget", remove_target, 1, 1}};
 
 static int run_subcommand(struct arguments *arguments, size_t index)
 {

@@ -28,7 +28,7 @@ static const char *time_text(char out[TIME_CHARS], uint64_t time_ms)
 }
 
 const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog *catalog,
-                                               const char *target, char kind)
+                                                 const char *target, char kind)
 {
     for (size_t i = 0; catalog != NULL && i < catalog->n_chain; i++) {
         if (strcmp(catalog->chain[i]->target, target) == 0 &&
@@ -40,7 +40,7 @@ const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog
 }
 
 static const Strongroom__BackupClaim *find_claim(const Strongroom__BackupCatalog *catalog,
-                                                const char *target, char kind)
+                                                 const char *target, char kind)
 {
     for (size_t i = 0; i < catalog->n_claim; i++) {
         if (strcmp(catalog->claim[i]->target, target) == 0 &&
@@ -55,10 +55,10 @@ static const Strongroom__BackupClaim *find_claim(const Strongroom__BackupCatalog
 
 static const char *test_status_text(const Strongroom__BackupEntry *entry)
 {
-    return entry->missing_ms > 0   ? "MISSING"
-           : entry->test_passed         ? "proven"
+    return entry->missing_ms > 0  ? "MISSING"
+           : entry->test_passed   ? "proven"
            : entry->tested_ms > 0 ? "FAILED"
-                                   : "not yet";
+                                  : "not yet";
 }
 
 void backup_print_list(const BackupStatus *status, const char *target)
@@ -160,7 +160,7 @@ static void print_chain(const BackupStatus *status, const char *target, char kin
 
 /* The full backup of @target that was tested last. NULL: none was. */
 static const Strongroom__BackupEntry *last_tested(const Strongroom__BackupCatalog *catalog,
-                                                    const char *target)
+                                                  const char *target)
 {
     const Strongroom__BackupEntry *found = NULL;
     for (size_t i = 0; i < catalog->n_entry; i++) {
@@ -233,12 +233,14 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
 
 /* Of the @index-th key before the one of now, from the newest; "": there are no more. */
 static void previous_fingerprint(const Strongroom__BackupCatalog *catalog, size_t index,
-                               char out[SR_FINGERPRINT_CHARS + 1])
+                                 char out[SR_FINGERPRINT_CHARS + 1])
 {
     *out = 0;
     if (index < catalog->n_retired_keys &&
-        catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.len == SR_SIGNING_BYTES) {
-        sr_fingerprint(catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.data, out);
+        catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.len ==
+            SR_SIGNING_BYTES) {
+        sr_fingerprint(catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.data,
+                       out);
     }
 }
 
@@ -270,7 +272,8 @@ void backup_print_status(const BackupStatus *status)
     }
 }
 
-static void put_chain(struct sr_json *json, const BackupStatus *status, const char *target, char kind)
+static void put_chain(struct sr_json *json, const BackupStatus *status, const char *target,
+                      char kind)
 {
     const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
     const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);

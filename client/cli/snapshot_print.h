@@ -18,6 +18,6 @@ void backup_print_status_json(const BackupStatus *status);
 
 /* The chain of @target; @kind is 'F' for full backups or 'C' for changes. NULL: there is none. */
 const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog *catalog,
-                                               const char *target, char kind);
+                                                 const char *target, char kind);
 
 #endif

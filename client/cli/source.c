@@ -159,7 +159,7 @@ static void apply_overrides(const struct sr_target_config *flags, struct sr_targ
 
 /* Get the settings of the target, from options and configuration. */
 static int resolve_target(const struct source *source, const struct sr_config *config,
-                           struct sr_target_config *ret, struct sr_err *err)
+                          struct sr_target_config *ret, struct sr_err *err)
 {
     if ((source->target == NULL) == (source->flags.url == NULL)) {
         return sr_err_set(err, SR_INVALID, "either --from URL or --target NAME is needed");

@@ -56,7 +56,7 @@ extern const char source_help[];
 struct source {
     const char *command; /* for messages */
     struct sr_target_config flags;
-    const char *target; /* its name in the configuration */
+    const char *target;     /* its name in the configuration */
     bool ignore_rate_limit; /* ignore bytes_per_second of the configuration */
     uint64_t cluster_id;
     const char *signed_by;

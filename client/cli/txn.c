@@ -48,8 +48,8 @@ static const char *const keywords[] = {"if",  "then",  "else", "put",
 static const size_t argument_counts[] = {4, 0, 0, 2, 1, 1, 1, 1};
 
 struct script {
-    json_t *words;     /* strings of any bytes */
-    size_t at;         /* the keyword that is being read */
+    json_t *words;       /* strings of any bytes */
+    size_t at;           /* the keyword that is being read */
     enum keyword branch; /* IF, THEN or ELSE */
     int64_t lease;
     struct strongroom_txn *txn;

@@ -60,7 +60,7 @@ static int unseal(const struct sr_config *config)
     }
     char response[SR_ERR_TEXT_MAX + 1] = "";
     bool has_response = send(fd, SR_UNSEAL_REQUEST, strlen(SR_UNSEAL_REQUEST), MSG_NOSIGNAL) > 0 &&
-                       recv(fd, response, sizeof(response) - 1, 0) > 0;
+                        recv(fd, response, sizeof(response) - 1, 0) > 0;
     close(fd);
     if (!has_response) {
         return output_failure(COMMAND, EXIT_UNKNOWN, "read its log, and try again",

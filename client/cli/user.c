@@ -115,8 +115,7 @@ static int revoke_role(struct command_context *ctx)
         ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
     request.name = ctx->args[0];
     request.role = ctx->args[1];
-    return auth_change(ctx, AUTH_SERVICE "UserRevokeRole", &request.base,
-                       "no longer has the role");
+    return auth_change(ctx, AUTH_SERVICE "UserRevokeRole", &request.base, "no longer has the role");
 }
 
 static int get_user(struct command_context *ctx)
@@ -125,7 +124,7 @@ static int get_user(struct command_context *ctx)
     request.name = ctx->args[0];
     const Etcdserverpb__AuthUserGetResponse *response =
         command_call(ctx, AUTH_SERVICE "UserGet", REMOTE_READ, &request.base,
-                       &etcdserverpb__auth_user_get_response__descriptor);
+                     &etcdserverpb__auth_user_get_response__descriptor);
     return auth_print_names("roles", response->roles, response->n_roles);
 }
 
@@ -148,7 +147,7 @@ static int list_users(struct command_context *ctx)
     Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
     const Etcdserverpb__AuthUserListResponse *response =
         command_call(ctx, AUTH_SERVICE "UserList", REMOTE_READ, &request.base,
-                       &etcdserverpb__auth_user_list_response__descriptor);
+                     &etcdserverpb__auth_user_list_response__descriptor);
     return auth_print_names("users", response->users, response->n_users);
 }
 

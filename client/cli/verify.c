@@ -86,10 +86,10 @@ static int parse_option(struct arguments *arguments, int option, const char *val
         return EXIT_DONE;
     case OPTION_KNOWN:
         return parse_number("known", value, INT64_MAX - 1, &arguments->min_revision) ? EXIT_DONE
-                                                                             : EXIT_USAGE;
+                                                                                     : EXIT_USAGE;
     case OPTION_PARALLEL:
         return parse_number("parallel", value, PARALLEL_MAX, &arguments->parallel) ? EXIT_DONE
-                                                                                  : EXIT_USAGE;
+                                                                                   : EXIT_USAGE;
     default:
         return source_parse_option(&arguments->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
     }
@@ -160,9 +160,10 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
     }
     output_result(json_pack("{ss sI sI sI sI sI sI}", "type", "verified", "snapshots",
                             (json_int_t)verified->full_backups, "changes",
-                            (json_int_t)verified->incrementals, "bytes", (json_int_t)verified->bytes,
-                            "versions", (json_int_t)verified->versions, "not_opened",
-                            (json_int_t)verified->undecryptable, "faults", (json_int_t)verified->faults),
+                            (json_int_t)verified->incrementals, "bytes",
+                            (json_int_t)verified->bytes, "versions", (json_int_t)verified->versions,
+                            "not_opened", (json_int_t)verified->undecryptable, "faults",
+                            (json_int_t)verified->faults),
                   "good         %" PRIu64 " snapshots, changes in %" PRIu64 " pieces: %.1f MiB",
                   verified->full_backups, verified->incrementals, (double)verified->bytes / MIB);
     if (arguments->key != NULL) {

@@ -16,7 +16,7 @@
 
 #define DEFAULT_TIMEOUT_S 600
 #define TIMEOUT_MAX_S     (7 * 24 * 3600)
-#define PAUSE_MS           200
+#define PAUSE_MS          200
 /* Older news does not count. The leader sends the progress each second. */
 #define FRESH_MS 5000
 
@@ -67,7 +67,8 @@ static int poll_member(struct wait *wait, const Member *known)
     }
     const Member *member = members_by_id(members, known->id);
     if (member == NULL || members->header == NULL || members->header->member_id != known->id) {
-        return sr_err_set(&wait->reason, SR_AGAIN, "%s: another node answers", wait->direct.last_endpoint);
+        return sr_err_set(&wait->reason, SR_AGAIN, "%s: another node answers",
+                          wait->direct.last_endpoint);
     }
     return check_member(wait, members, member);
 }
@@ -89,10 +90,12 @@ static int poll_cluster(struct wait *wait)
 
 static int wait_until_ready(struct wait *wait)
 {
-    uint64_t deadline_ns = sr_clock_monotonic_ns() + (uint64_t)wait->timeout_s * UINT64_C(1000000000);
+    uint64_t deadline_ns =
+        sr_clock_monotonic_ns() + (uint64_t)wait->timeout_s * UINT64_C(1000000000);
     while (poll_cluster(wait) != SR_OK) {
         /* More tries with a wrong password would lock the user out. */
-        if (sr_clock_monotonic_ns() > deadline_ns || wait->remote.code == STRONGROOM_UNAUTHENTICATED) {
+        if (sr_clock_monotonic_ns() > deadline_ns ||
+            wait->remote.code == STRONGROOM_UNAUTHENTICATED) {
             (void)sr_err_prefix(&wait->reason, "gave up");
             return sr_remote_fail(&wait->remote, &wait->reason);
         }

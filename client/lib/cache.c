@@ -11,7 +11,7 @@
 
 #define DEFAULT_BYTES ((size_t)64 << 20)
 #define PAUSE_MS      100 /* before it begins anew */
-#define RECHECK_MS 10  /* for a reader: nothing tells it that the watch has a node again */
+#define RECHECK_MS    10  /* for a reader: nothing tells it that the watch has a node again */
 
 struct strongroom_cache {
     struct strongroom *client;
@@ -70,7 +70,8 @@ static struct strongroom_record *find_record(const struct strongroom_cache *cach
     return found == NULL ? NULL : *found;
 }
 
-static void apply_change(struct call *background, const struct strongroom_record *record, bool is_delete)
+static void apply_change(struct call *background, const struct strongroom_record *record,
+                         bool is_delete)
 {
     struct strongroom_cache *cache = background->task;
     struct strongroom_record *old = find_record(cache, record);
@@ -135,7 +136,8 @@ static void on_events(struct call *background)
 {
     struct strongroom_cache *cache = background->task;
     for (size_t i = 0; call_is_ok(background) && i < background->result.event_count; i++) {
-        apply_change(background, &background->result.events[i].record, background->result.events[i].is_delete);
+        apply_change(background, &background->result.events[i].record,
+                     background->result.events[i].is_delete);
     }
     cache->revision = background->result.revision;
     background->is_opening = false;
@@ -154,7 +156,8 @@ static void on_page(struct call *background)
         return;
     }
     stream_free(cache->stream);
-    cache->stream = watch_after(background, cache->prefix, STRONGROOM_PREFIX, background->result.revision);
+    cache->stream =
+        watch_after(background, cache->prefix, STRONGROOM_PREFIX, background->result.revision);
     background->is_opening = true;
     continue_reading(background, on_events);
 }

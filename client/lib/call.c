@@ -140,7 +140,8 @@ void call_fail(struct call *call, enum strongroom_code code, const char *format,
     if (call->state != CALL_HELD) {
         call_finish(call);
     }
-    call->result.code = call->outcome_unknown || call->is_repeat ? STRONGROOM_OUTCOME_UNKNOWN : code;
+    call->result.code =
+        call->outcome_unknown || call->is_repeat ? STRONGROOM_OUTCOME_UNKNOWN : code;
 }
 
 void call_fail_no_memory(struct call *call)

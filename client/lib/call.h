@@ -98,10 +98,10 @@ struct call {
     struct method method;
     unsigned traits;
     unsigned tries;
-    unsigned failovers;  /* how often it was taken from a node that had not answered */
-    bool is_repeat;  /* the next write takes result.request_id as it is */
+    unsigned failovers;   /* how often it was taken from a node that had not answered */
+    bool is_repeat;       /* the next write takes result.request_id as it is */
     bool outcome_unknown; /* an attempt may have taken effect */
-    bool is_broken;  /* a stream has failed for a reason that will pass */
+    bool is_broken;       /* a stream has failed for a reason that will pass */
     int64_t id_created_ms;
     const uint8_t *tag; /* 16 bytes that identify a write whose repeat differs; or NULL */
     struct attempt attempt;

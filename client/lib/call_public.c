@@ -9,7 +9,7 @@
 #include "client/lib/result.h"
 
 static enum strongroom_code apply_options(struct call *call,
-                                         const struct strongroom_options *options)
+                                          const struct strongroom_options *options)
 {
     struct strongroom *client = call->client;
     uint32_t timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : client->timeout_ms;

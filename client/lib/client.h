@@ -62,14 +62,14 @@ struct strongroom {
     uint64_t alert_until_ms;
 
     /* Calls. */
-    struct sr_list active;      /* all whose deadline counts */
-    struct sr_list sendable;    /* these wait for the next turn, or for room */
-    struct sr_list delayed;     /* these wait for a time, a node, or the login */
-    struct sr_list background_calls;      /* ready, and the library's own */
-    struct sr_list completions; /* ready, and asynchronous */
-    struct sr_list spare;       /* kept for their memory */
+    struct sr_list active;           /* all whose deadline counts */
+    struct sr_list sendable;         /* these wait for the next turn, or for room */
+    struct sr_list delayed;          /* these wait for a time, a node, or the login */
+    struct sr_list background_calls; /* ready, and the library's own */
+    struct sr_list completions;      /* ready, and asynchronous */
+    struct sr_list spare;            /* kept for their memory */
     size_t spare_count;
-    size_t call_count;            /* the user's that are under way */
+    size_t call_count;              /* the user's that are under way */
     enum strongroom_code rejection; /* why call_begin gave NULL */
     uint64_t next_id;
     size_t stream_count;

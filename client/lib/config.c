@@ -48,7 +48,7 @@ static int parse_endpoints(struct strongroom *client, const char *text, struct s
 }
 
 static int copy_strings(struct strongroom *client, const struct strongroom_config *config,
-                      struct sr_err *err)
+                        struct sr_err *err)
 {
     struct pem_paths *paths = &client->credentials.paths;
 #define TEXT(field, variable, to)                                                                  \

@@ -9,8 +9,8 @@
 #include "client/lib/retry.h"
 
 #define RECORD_BYTES            16384
-#define READS_PER_ITERATION            32 /* then deadlines get their turn */
-#define WRITES_PER_ITERATION           128
+#define READS_PER_ITERATION     32 /* then deadlines get their turn */
+#define WRITES_PER_ITERATION    128
 #define STREAM_WINDOW_BYTES     (1 << 20)
 #define CONNECTION_WINDOW_BYTES (8 << 20)
 #define OPEN_STREAMS_MAX        4096
@@ -136,14 +136,15 @@ bool connection_has_capacity(const struct endpoint *endpoint)
 {
     const struct connection *connection = &endpoint->connection;
     size_t max = nghttp2_session_get_remote_settings(connection->session,
-                                                      NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+                                                     NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
     max = max < OPEN_STREAMS_MAX ? max : OPEN_STREAMS_MAX;
     return connection->open_streams == 0 ||
            connection->open_streams + 1 < max; /* one is the probe's */
 }
 
-static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t capacity,
-                            uint32_t *flags, nghttp2_data_source *source, void *arg)
+static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t *out,
+                            size_t capacity, uint32_t *flags, nghttp2_data_source *source,
+                            void *arg)
 {
     (void)source;
     (void)arg;

@@ -14,10 +14,10 @@
 #include "client/lib/probe.h"
 #include "client/lib/routing.h"
 
-#define CONNECT_MS     2000
-#define HANDSHAKE_MS   10000
+#define CONNECT_MS         2000
+#define HANDSHAKE_MS       10000
 #define BACKOFF_INITIAL_MS 20
-#define BACKOFF_MAX_MS  1000
+#define BACKOFF_MAX_MS     1000
 
 struct endpoint *endpoint_add(struct strongroom *client, const struct address *address)
 {
@@ -77,7 +77,8 @@ static void end_lookup(struct endpoint *endpoint)
 static void set_state(struct endpoint *endpoint, enum endpoint_state state, uint64_t timeout_ms)
 {
     endpoint->state = state;
-    endpoint->due_ms = timeout_ms == CALL_NEVER ? CALL_NEVER : endpoint->client->now_ms + timeout_ms;
+    endpoint->due_ms =
+        timeout_ms == CALL_NEVER ? CALL_NEVER : endpoint->client->now_ms + timeout_ms;
 }
 
 void endpoint_fail(struct endpoint *endpoint, const char *reason)
@@ -85,7 +86,7 @@ void endpoint_fail(struct endpoint *endpoint, const char *reason)
     struct strongroom *client = endpoint->client;
     snprintf(endpoint->failure, sizeof(endpoint->failure), "%s", reason);
     set_state(endpoint, ENDPOINT_IDLE,
-          client_backoff_ms(client, endpoint->failures++, BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
+              client_backoff_ms(client, endpoint->failures++, BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
     endpoint->other_cluster_id = 0;
     call_drop(endpoint->probe);
     endpoint->probe = NULL;

@@ -33,7 +33,7 @@ struct node {
     uint64_t term; /* 0: it does not tell us */
     int64_t revision;
     uint64_t lagging_since_ms; /* probes have found it at this revision, and others further */
-    bool is_stuck;            /* for too long */
+    bool is_stuck;             /* for too long */
     uint64_t probed_ms;
     uint64_t listed_ms;        /* when we asked for MemberList */
     uint64_t quiet_since_ms;   /* its last byte, or our last PING if that is later */
@@ -50,15 +50,15 @@ struct connection {
     struct sr_list calls; /* that are sent */
     size_t open_streams;  /* theirs, and those whose reset is not sent yet */
     bool has_unread;      /* TLS holds bytes that the last turn has left */
-    bool out_of_memory;    /* a frame could not be queued: the connection must end */
+    bool out_of_memory;   /* a frame could not be queued: the connection must end */
 };
 
 struct endpoint {
     struct strongroom *client;
     struct address address;
-    bool is_configured;    /* by the config: it is never removed */
-    bool is_unlisted; /* no member advertises it any more */
-    unsigned tiebreaker;     /* decides between equals, so that clients spread */
+    bool is_configured;  /* by the config: it is never removed */
+    bool is_unlisted;    /* no member advertises it any more */
+    unsigned tiebreaker; /* decides between equals, so that clients spread */
     enum endpoint_state state;
     uint64_t due_ms;           /* the end of the pause, or of our patience with this state */
     unsigned failures;         /* in a row */

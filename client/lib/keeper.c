@@ -7,7 +7,7 @@
 
 #include "proto/lease.pb-c.h"
 
-#define KEEPALIVES_MAX     16384
+#define KEEPALIVES_MAX  16384
 #define PAUSE_MS        200 /* after a renewal that was refused */
 #define TTL_SECONDS_MAX INT64_C(9000000000)
 

@@ -115,7 +115,7 @@ static bool is_response_to(const ProtobufCMessage *message, const struct method 
 
 /* Returns the header of @message, which is the answer to one get, put or delete. */
 static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, const void *message,
-                                                         struct strongroom_response *ret)
+                                                            struct strongroom_response *ret)
 {
     const Etcdserverpb__RangeResponse *get = message;
     const Etcdserverpb__PutResponse *put = message;
@@ -174,7 +174,7 @@ bool kv_read_response(struct call *call)
         call->result.revision = kv_revision(call, read_response(call, call->response));
     } else if (fenced->succeeded) {
         (void)read_response(call,
-                          fenced->n_responses == 1 ? fenced->responses[0]->response_range : NULL);
+                            fenced->n_responses == 1 ? fenced->responses[0]->response_range : NULL);
         call->result.revision = kv_revision(call, fenced->header);
     } else {
         call->outcome_unknown =

@@ -21,7 +21,8 @@ static const struct method method_time_to_live = {
 static bool keep_alive(struct call *call)
 {
     return (call->flags & STRONGROOM_NO_RENEWAL) != 0 ||
-           keepalive_start(call, call->result.lease, call->result.ttl_seconds, call->attempt.sent_ms);
+           keepalive_start(call, call->result.lease, call->result.ttl_seconds,
+                           call->attempt.sent_ms);
 }
 
 void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then)

@@ -12,10 +12,10 @@
 #include "client/lib/routing.h"
 #include "proto/auth.pb-c.h"
 
-#define PAUSE_MS         100
-#define PAUSE_PROBE_MS   5000  /* only a probe has asked for it */
+#define PAUSE_MS          100
+#define PAUSE_PROBE_MS    5000  /* only a probe has asked for it */
 #define PAUSE_REJECTED_MS 30000 /* doubled with each refusal */
-#define DOUBLINGS_MAX    4
+#define DOUBLINGS_MAX     4
 
 static const struct method method_authenticate = {"/etcdserverpb.Auth/Authenticate",
                                                   &etcdserverpb__authenticate_response__descriptor};
@@ -74,7 +74,7 @@ void login_begin(struct strongroom *client)
 {
     struct login *login = &client->login;
     bool was_rejected = login->rejection[0] != 0;
-    uint64_t pause_ms = was_rejected         ? PAUSE_REJECTED_MS << (login->rejections - 1)
+    uint64_t pause_ms = was_rejected        ? PAUSE_REJECTED_MS << (login->rejections - 1)
                         : login->is_awaited ? PAUSE_MS
                                             : PAUSE_PROBE_MS;
     if (!login->is_wanted || login->call != NULL || client->now_ms - login->ended_ms < pause_ms ||

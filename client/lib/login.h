@@ -11,9 +11,9 @@
 struct login {
     char user[256]; /* "": there are no logins */
     char password[1024];
-    char token[4096];  /* "": none yet, or authentication is off */
+    char token[4096];    /* "": none yet, or authentication is off */
     char rejection[256]; /* of the last login, until the next one begins */
-    uint64_t number;   /* counts those that succeeded */
+    uint64_t number;     /* counts those that succeeded */
     unsigned rejections; /* in a row, of this password */
     bool is_wanted;
     bool is_awaited; /* calls wait for it */

@@ -18,7 +18,8 @@ bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, Protobuf
     return ret->data != NULL;
 }
 
-const char *key_range_validate(struct strongroom_bytes key, const struct strongroom_options *options)
+const char *key_range_validate(struct strongroom_bytes key,
+                               const struct strongroom_options *options)
 {
     int ends = ((options->flags & STRONGROOM_PREFIX) != 0) +
                ((options->flags & STRONGROOM_FROM_KEY) != 0) + (options->end.size > 0);

@@ -41,7 +41,7 @@ static inline struct strongroom_bytes bytes_of(ProtobufCBinaryData binary)
 bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, ProtobufCBinaryData *ret);
 /* What is wrong with @key and @options, or NULL. */
 const char *key_range_validate(struct strongroom_bytes key,
-                              const struct strongroom_options *options);
+                               const struct strongroom_options *options);
 /* The keys that they name, copied into @arena. False: no memory. */
 bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
                     const struct strongroom_options *options, struct key_range *ret);

@@ -17,12 +17,12 @@
 #include "proto/strongroom.pb-c.h"
 
 #define INTERVAL_ALERT_MS 40 /* in the first seconds of a trouble */
-#define LONG_ALERT_MS  3000
+#define LONG_ALERT_MS     3000
 #define INTERVAL_BUSY_MS  200 /* later; and a node that has calls of ours, or has no leader */
-#define INTERVAL_STREAM_MS                                                                            \
+#define INTERVAL_STREAM_MS                                                                         \
     1000 /* a node with streams, and the leader, which shows that it is behind */
 #define INTERVAL_IDLE_MS 5000
-#define DEAD_MS       10000 /* beyond silence_ms */
+#define DEAD_MS          10000 /* beyond silence_ms */
 
 const struct method method_member_status = {"/strongroom.v1.Cluster/MemberStatus",
                                             &strongroom__v1__member_status_response__descriptor};
@@ -49,7 +49,8 @@ static struct endpoint *responding_endpoint(struct call *call)
     if (call_is_ok(call) || call->result.grpc_code != 0) {
         return endpoint;
     }
-    if (connection_accepts_calls(endpoint)) { /* one that stops gracefully still answers its calls */
+    if (connection_accepts_calls(
+            endpoint)) { /* one that stops gracefully still answers its calls */
         endpoint_fail(endpoint, call->result.code == STRONGROOM_TIMEOUT ? "it does not answer"
                                                                         : call->message);
     }
@@ -70,8 +71,8 @@ static void update_revision(struct endpoint *endpoint, int64_t revision)
         node->lagging_since_ms = node->probed_ms;
     }
     node->revision = revision;
-    node->is_stuck =
-        node->lagging_since_ms != 0 && node->probed_ms >= node->lagging_since_ms + client->silence_ms;
+    node->is_stuck = node->lagging_since_ms != 0 &&
+                     node->probed_ms >= node->lagging_since_ms + client->silence_ms;
 }
 
 /* False: the endpoint has failed. */
@@ -132,7 +133,8 @@ static void mark_all_unlisted(const struct endpoint *reporter)
     }
 }
 
-static void add_member_endpoints(struct strongroom *client, uint64_t id, char *const *urls, size_t count)
+static void add_member_endpoints(struct strongroom *client, uint64_t id, char *const *urls,
+                                 size_t count)
 {
     bool is_reached = client->only_endpoints;
     for (size_t i = 0; i < client->endpoint_count; i++) {
@@ -141,7 +143,7 @@ static void add_member_endpoints(struct strongroom *client, uint64_t id, char *c
     for (size_t i = 0; i < count && !is_reached; i++) {
         struct address address;
         bool is_valid = address_parse(urls[i], strlen(urls[i]), &address) &&
-                      address.is_plain == client->is_plain;
+                        address.is_plain == client->is_plain;
         struct endpoint *endpoint = is_valid ? endpoint_add(client, &address) : NULL;
         if (endpoint != NULL) {
             endpoint->is_unlisted = false;
@@ -161,7 +163,8 @@ static void on_member_list(struct call *call)
         mark_all_unlisted(endpoint);
         for (size_t i = 0; i < list->n_members; i++) {
             const Etcdserverpb__Member *member = list->members[i];
-            add_member_endpoints(call->client, member->id, member->clienturls, member->n_clienturls);
+            add_member_endpoints(call->client, member->id, member->clienturls,
+                                 member->n_clienturls);
         }
     }
 }
@@ -174,7 +177,8 @@ static void list_members_if_due(struct call *call, struct endpoint *endpoint)
         node->is_leaderless = false;
         node->is_stuck = false;
     }
-    if (!node->is_probed || node->id == 0 || node->probed_ms - node->listed_ms >= INTERVAL_IDLE_MS) {
+    if (!node->is_probed || node->id == 0 ||
+        node->probed_ms - node->listed_ms >= INTERVAL_IDLE_MS) {
         node->listed_ms = node->probed_ms;
         send_probe(call, &method_member_list, on_member_list);
     }
@@ -197,7 +201,7 @@ static void on_status(struct call *call)
 }
 
 static void apply_member_status(struct endpoint *endpoint,
-                               const Strongroom__V1__MemberStatusResponse *status)
+                                const Strongroom__V1__MemberStatusResponse *status)
 {
     struct strongroom *client = endpoint->client;
     if (!check_header(endpoint, status->header)) {
@@ -248,14 +252,15 @@ static uint64_t period_ms(struct endpoint *endpoint)
         return client->now_ms - client->alert_since_ms < LONG_ALERT_MS ? INTERVAL_ALERT_MS
                                                                        : INTERVAL_BUSY_MS;
     }
-    bool is_idle = !routing_has_calls_except(endpoint, CALL_STREAM) && routing_is_healthy(endpoint) &&
-                   client->now_ms >= endpoint->node.avoid_until_ms;
+    bool is_idle = !routing_has_calls_except(endpoint, CALL_STREAM) &&
+                   routing_is_healthy(endpoint) && client->now_ms >= endpoint->node.avoid_until_ms;
     if (!is_idle) {
         return INTERVAL_BUSY_MS;
     }
     bool has_streams = !sr_list_is_empty(&endpoint->connection.calls);
-    return has_streams || (endpoint->node.is_leader && client->stream_count > 0) ? INTERVAL_STREAM_MS
-                                                                                 : INTERVAL_IDLE_MS;
+    return has_streams || (endpoint->node.is_leader && client->stream_count > 0)
+               ? INTERVAL_STREAM_MS
+               : INTERVAL_IDLE_MS;
 }
 
 void probe_tick(struct endpoint *endpoint)

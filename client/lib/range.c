@@ -15,8 +15,8 @@ static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream"
 struct range {
     struct strongroom_stream stream;
     struct operation next_page; /* asks for the next page */
-    size_t key_capacity;       /* of its key */
-    int64_t left;          /* records */
+    size_t key_capacity;        /* of its key */
+    int64_t left;               /* records */
     bool has_started;
     bool may_stream;
     bool is_streaming; /* the messages are those of RangeStream */
@@ -53,12 +53,13 @@ static bool advance_past(struct range *range, struct call *reader, ProtobufCBina
 }
 
 static bool deliver_page(struct range *range, struct call *reader,
-                      const Etcdserverpb__RangeResponse *page)
+                         const Etcdserverpb__RangeResponse *page)
 {
     struct strongroom_result *result = &reader->result;
     if (page->n_kvs > 0) {
         result->records = kv_records(reader, page->kvs, page->n_kvs);
-        if (result->records == NULL || !advance_past(range, reader, page->kvs[page->n_kvs - 1]->key)) {
+        if (result->records == NULL ||
+            !advance_past(range, reader, page->kvs[page->n_kvs - 1]->key)) {
             return false;
         }
         result->record_count = page->n_kvs;

@@ -62,7 +62,8 @@ static void send_raw_request(struct strongroom_stream *stream, struct call *rpc)
                      raw->request, stream_on_end);
 }
 
-static bool on_raw_message(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed)
+static bool on_raw_message(struct strongroom_stream *stream, struct call *reader,
+                           struct sr_bytes packed)
 {
     (void)stream;
     const char *copy = call_copy(reader, &reader->arena,
@@ -87,8 +88,8 @@ enum strongroom_code strongroom_call_stream(struct strongroom *client, const cha
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret)
 {
-    static const struct stream_kind kind = {sizeof(struct raw_stream), send_raw_request, on_raw_message,
-                                            raw_should_resume};
+    static const struct stream_kind kind = {sizeof(struct raw_stream), send_raw_request,
+                                            on_raw_message, raw_should_resume};
     struct call *call = call_begin(client, &options);
     struct raw_stream *raw = call == NULL ? NULL : stream_new(call, &kind);
     if (raw != NULL) {

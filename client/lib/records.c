@@ -22,9 +22,9 @@
 #include "client/lib/kv.h"
 
 #define BACKOFF_INITIAL_MS 4
-#define BACKOFF_MAX_MS  64
-#define NUMBER_BYTES   24
-#define FIRST_ENTRY    "00000000000000000001"
+#define BACKOFF_MAX_MS     64
+#define NUMBER_BYTES       24
+#define FIRST_ENTRY        "00000000000000000001"
 
 struct change {
     struct sr_list link; /* in client.contenders, or in no list */
@@ -33,7 +33,8 @@ struct change {
     /* Send the write for @current, whose version is 0 if there is none; or finish the call. */
     void (*write)(struct call *call, const struct strongroom_record *current);
     unsigned conflicts;
-    int64_t last_mod_revision; /* the mod_revision for which the last write was made; -1: none was */
+    int64_t
+        last_mod_revision; /* the mod_revision for which the last write was made; -1: none was */
     strongroom_modify *modify; /* NULL: the key holds a number */
     void *arg;
     int64_t amount;

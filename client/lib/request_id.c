@@ -9,8 +9,8 @@
 #include "proto/level.h"
 
 /* The cluster promises ten minutes. The rest is for the way there, and for clocks that differ. */
-#define DEDUP_WINDOW_MS  (9 * 60 * 1000)
-#define CLOCK_AHEAD_MS (60 * 1000)
+#define DEDUP_WINDOW_MS (9 * 60 * 1000)
+#define CLOCK_AHEAD_MS  (60 * 1000)
 /* Below SR_FEATURE_LEVEL_TRUST it keeps the last 65,536 ids, which may be those of a second. */
 #define COUNTED_MS 1000
 

@@ -27,7 +27,7 @@ static const struct {
     CODE(DENIED, "ask an administrator for a role that permits this"),
     CODE(COMPACTED, "read the keys as they are now, and go on from that revision"),
     CODE(EXPIRED, "stop the work that it guarded, and get a new one"),
-    CODE(REFUSED, "nothing has changed: remove the reason, and try again"),
+    CODE(REJECTED, "nothing has changed: remove the reason, and try again"),
     CODE(LIMIT, "have less under way at a time, or raise the bound"),
     CODE(NO_MEMORY, "free some memory or descriptors, and try again"),
     CODE(CANCELLED, "open it again if you still need it"),
@@ -37,7 +37,7 @@ static const struct {
 
 #define CONSTANT(name, what, next)                                                                 \
     {                                                                                              \
-        .code = STRONGROOM_##name, .message = (what), .endpoint = "", .hint = (next)             \
+        .code = STRONGROOM_##name, .message = (what), .endpoint = "", .hint = (next)               \
     }
 
 static const struct strongroom_result constants[] = {

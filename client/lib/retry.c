@@ -16,7 +16,7 @@
 #include "proto/api_error.h"
 
 #define BACKOFF_INITIAL_MS 10
-#define BACKOFF_MAX_MS  500
+#define BACKOFF_MAX_MS     500
 
 enum retry_flags {
     NO_EFFECT = 1 << 0,
@@ -51,9 +51,10 @@ static void try_again(struct call *call)
     } else if (call->outcome_unknown && !retry_is_safe(call)) {
         call_fail(call, STRONGROOM_UNAVAILABLE, "%s", call->message);
     } else {
-        routing_delay(call, call->tries == 0 ? 0
-                                             : client_backoff_ms(client, call->tries - 1,
-                                                                 BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
+        routing_delay(call, call->tries == 0
+                                ? 0
+                                : client_backoff_ms(client, call->tries - 1, BACKOFF_INITIAL_MS,
+                                                    BACKOFF_MAX_MS));
         call->tries++;
     }
 }
@@ -170,7 +171,8 @@ void retry_rejected(struct call *call)
     if ((retry_flags & AVOID_NODE) != 0) {
         routing_avoid(endpoint);
     }
-    if (login_should_retry(call, error) || ((retry_flags & RETRYABLE) != 0 && !is_tried_once(call))) {
+    if (login_should_retry(call, error) ||
+        ((retry_flags & RETRYABLE) != 0 && !is_tried_once(call))) {
         try_again(call);
     } else {
         call->result.grpc_code = call->attempt.grpc_code;

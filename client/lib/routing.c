@@ -19,10 +19,10 @@
 #include "client/lib/request_id.h"
 #include "client/lib/retry.h"
 
-#define SLOW_MS         100 /* a node that has answered no call for this long is probed */
-#define ALERT_MS        600
+#define SLOW_MS          100 /* a node that has answered no call for this long is probed */
+#define ALERT_MS         600
 #define DRAIN_TIMEOUT_MS 30000
-#define RECONNECT_MS    5000 /* longer than an election */
+#define RECONNECT_MS     5000 /* longer than an election */
 #define AVOID_MS         2000
 /* A stream stays through the moment in which its node has not heard of a new leader yet. */
 #define STREAM_GRACE_MS 150
@@ -48,7 +48,8 @@ static bool is_partitioned(const struct endpoint *endpoint)
 
 static bool is_usable(const struct endpoint *endpoint)
 {
-    return endpoint->node.is_probed && !is_unresponsive(endpoint) && connection_accepts_calls(endpoint);
+    return endpoint->node.is_probed && !is_unresponsive(endpoint) &&
+           connection_accepts_calls(endpoint);
 }
 
 static bool is_avoided(const struct endpoint *endpoint)
@@ -100,14 +101,14 @@ static struct endpoint *choose(const struct call *call)
 
 static const char *describe_problem(const struct endpoint *endpoint)
 {
-    return endpoint->failures > 0                             ? endpoint->failure
-           : endpoint->state == ENDPOINT_RESOLVING           ? "the name is not resolved yet"
+    return endpoint->failures > 0                                   ? endpoint->failure
+           : endpoint->state == ENDPOINT_RESOLVING                  ? "the name is not resolved yet"
            : !endpoint->node.is_probed || is_unresponsive(endpoint) ? "it does not answer"
-           : !connection_accepts_calls(endpoint)                ? "it is stopping"
-           : endpoint->node.is_stuck                          ? "it has fallen behind"
-           : is_partitioned(endpoint)                             ? "it has no leader"
-           : !connection_has_capacity(endpoint)                   ? "it takes no more calls at a time"
-                                                              : NULL;
+           : !connection_accepts_calls(endpoint)                    ? "it is stopping"
+           : endpoint->node.is_stuck                                ? "it has fallen behind"
+           : is_partitioned(endpoint)                               ? "it has no leader"
+           : !connection_has_capacity(endpoint) ? "it takes no more calls at a time"
+                                                : NULL;
 }
 
 void routing_fail(struct call *call, enum strongroom_code code, const char *what)
@@ -221,7 +222,8 @@ void routing_avoid(struct endpoint *endpoint)
 static bool can_fail_over(const struct endpoint *from, const struct call *call)
 {
     /* Each move doubles its patience, so that a call which simply takes long gets through. */
-    uint64_t timeout_ms = call->failovers == 0 ? 0 : (uint64_t)from->client->silence_ms << call->failovers;
+    uint64_t timeout_ms =
+        call->failovers == 0 ? 0 : (uint64_t)from->client->silence_ms << call->failovers;
     if (call_has(call, CALL_PROBE) || !retry_is_safe(call) ||
         !has_lasted(from, call->attempt.sent_ms, timeout_ms)) {
         return false;
@@ -232,7 +234,8 @@ static bool can_fail_over(const struct endpoint *from, const struct call *call)
                             (call_has(call, CALL_NEEDS_LEADER) &&
                              has_lasted(from, from->node.unhealthy_since_ms, STREAM_GRACE_MS)));
     }
-    return is_unresponsive(from) || (!call->attempt.has_data && (is_partitioned(from) || is_avoided(from)));
+    return is_unresponsive(from) ||
+           (!call->attempt.has_data && (is_partitioned(from) || is_avoided(from)));
 }
 
 static void fail_over_calls(struct endpoint *from)

@@ -9,11 +9,11 @@
 
 #include "client/lib/routing.h"
 
-#define STREAMS_MAX     2048 /* half of what a connection carries */
-#define KEPT_BYTES_MAX  ((size_t)4 << 20)
-#define ARENA_BYTES_MAX ((size_t)1 << 30)
-#define BACKOFF_INITIAL_MS  10
-#define BACKOFF_MAX_MS   200
+#define STREAMS_MAX        2048 /* half of what a connection carries */
+#define KEPT_BYTES_MAX     ((size_t)4 << 20)
+#define ARENA_BYTES_MAX    ((size_t)1 << 30)
+#define BACKOFF_INITIAL_MS 10
+#define BACKOFF_MAX_MS     200
 
 static void pump(struct strongroom_stream *stream);
 
@@ -131,7 +131,7 @@ static bool start_rpc(struct strongroom_stream *stream)
     stream->kind->send_request(stream, rpc);
     if (stream->idle_rpcs > 1 && rpc->state == CALL_QUEUED) {
         routing_delay(rpc, client_backoff_ms(stream->client, stream->idle_rpcs - 2,
-                                              BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
+                                             BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
     }
     stream->idle_rpcs++;
     return true;

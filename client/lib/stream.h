@@ -17,7 +17,8 @@ struct stream_kind {
     void (*send_request)(struct strongroom_stream *stream, struct call *rpc);
     /* Look at the message @packed, and finish @reader if it is worth telling. False: keep the
      * message for the next reader; this one is finished or has failed. */
-    bool (*on_message)(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed);
+    bool (*on_message)(struct strongroom_stream *stream, struct call *reader,
+                       struct sr_bytes packed);
     /* Whether to ask again after @rpc has ended. */
     bool (*should_resume)(struct strongroom_stream *stream, const struct call *rpc);
 };
@@ -29,11 +30,11 @@ struct strongroom_stream {
     uint64_t generation;   /* as of a call */
     uint32_t flags;
     struct call *rpc;
-    uint64_t login;      /* that of the feed */
+    uint64_t login;     /* that of the feed */
     unsigned idle_rpcs; /* in a row that brought nothing; the kind resets it */
     struct sr_buf input;
-    size_t consumed_bytes;     /* of input */
-    size_t unacked_bytes;      /* the server has not got back this much of its window */
+    size_t consumed_bytes;  /* of input */
+    size_t unacked_bytes;   /* the server has not got back this much of its window */
     struct sr_list readers; /* one at most */
     /* What readers get after the last message, unless it is OK. */
     enum strongroom_code end;

@@ -26,7 +26,7 @@ struct strongroom_cache;  /* a copy of some records that a watch keeps fresh */
 enum strongroom_code {
     STRONGROOM_OK = 0,
     STRONGROOM_OUTCOME_UNKNOWN = 1, /* it may have taken effect, or may yet: see "Exactly once" */
-    STRONGROOM_RESPONSE_LOST = 2,     /* it was executed, once, but its answer is gone: read */
+    STRONGROOM_RESPONSE_LOST = 2,   /* it was executed, once, but its answer is gone: read */
     STRONGROOM_END = 3,             /* the stream has no more */
     STRONGROOM_NOT_FOUND = 4,       /* no such key, lease or leader */
     STRONGROOM_TIMEOUT = 5,         /* the deadline has passed */
@@ -36,7 +36,7 @@ enum strongroom_code {
     STRONGROOM_DENIED = 9,          /* the user lacks the permission */
     STRONGROOM_COMPACTED = 10,      /* the history no longer has that revision */
     STRONGROOM_EXPIRED = 11,        /* the lease or lock is no longer ours */
-    STRONGROOM_REJECTED = 12,        /* the cluster has another reason, such as a full disk */
+    STRONGROOM_REJECTED = 12,       /* the cluster has another reason, such as a full disk */
     STRONGROOM_LIMIT = 13,          /* a bound of this library is reached */
     STRONGROOM_NO_MEMORY = 14,      /* or no descriptor, or no thread */
     STRONGROOM_CANCELLED = 15,      /* by you: a stream or the client was closed */
@@ -150,7 +150,7 @@ struct strongroom_result {
     /* Each is one line, and never NULL. The library puts no key, value or password into them. */
     const char *message;  /* what went wrong */
     const char *endpoint; /* where: the node that was asked last, if any; also when OK */
-    const char *hint;   /* what to do next */
+    const char *hint;     /* what to do next */
 
     struct strongroom_request_id request_id; /* of a write */
 

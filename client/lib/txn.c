@@ -55,7 +55,7 @@ static bool check_txn(struct strongroom_txn *txn, const char *error)
 
 /* Copy the keys of a new part, and return @size bytes for it. NULL: @txn has failed. */
 static void *alloc_element(struct strongroom_txn *txn, size_t size, struct strongroom_bytes key,
-                      const struct strongroom_options *options, struct key_range *ret)
+                           const struct strongroom_options *options, struct key_range *ret)
 {
     static const struct strongroom_options none;
     options = options != NULL ? options : &none;

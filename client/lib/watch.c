@@ -16,8 +16,8 @@ struct watch {
     struct strongroom_stream stream;
     struct key_range keys;
     bool wants_previous;
-    int64_t last_revision;   /* the last revision that is told; -1: whichever the node has */
-    bool has_retried; /* with a new token, since a node last took it */
+    int64_t last_revision; /* the last revision that is told; -1: whichever the node has */
+    bool has_retried;      /* with a new token, since a node last took it */
 };
 
 static void request_events(struct strongroom_stream *stream, struct call *rpc)
@@ -51,9 +51,10 @@ static bool has_cancel_reason(const Etcdserverpb__WatchResponse *response, enum 
 static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *response)
 {
     struct strongroom_stream *stream = &watch->stream;
-    bool has_old_token =
-        has_cancel_reason(response, SR_API_INVALID_TOKEN) || has_cancel_reason(response, SR_API_AUTH_REVISION_OLD);
-    enum strongroom_code code = has_cancel_reason(response, SR_API_PERMISSION_DENIED) ? STRONGROOM_DENIED
+    bool has_old_token = has_cancel_reason(response, SR_API_INVALID_TOKEN) ||
+                         has_cancel_reason(response, SR_API_AUTH_REVISION_OLD);
+    enum strongroom_code code = has_cancel_reason(response, SR_API_PERMISSION_DENIED)
+                                    ? STRONGROOM_DENIED
                                 : has_old_token || has_cancel_reason(response, SR_API_USER_EMPTY)
                                     ? STRONGROOM_UNAUTHENTICATED
                                     : STRONGROOM_REJECTED;
@@ -72,7 +73,7 @@ static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse
 }
 
 static bool deliver_events(struct watch *watch, struct call *reader,
-                        const Etcdserverpb__WatchResponse *response)
+                           const Etcdserverpb__WatchResponse *response)
 {
     struct strongroom_event *events =
         call_alloc(reader, &reader->arena, response->n_events * sizeof(*events));
@@ -94,7 +95,7 @@ static bool deliver_events(struct watch *watch, struct call *reader,
 }
 
 static bool on_watch_response(struct strongroom_stream *stream, struct call *reader,
-                        struct sr_bytes packed)
+                              struct sr_bytes packed)
 {
     struct watch *watch = (struct watch *)stream;
     if (!call_unpack(reader, method_watch.response, packed)) {

@@ -146,7 +146,7 @@ static const struct route *find_route(const char *path)
 /* ---- Answering ---- */
 
 static enum MHD_Result respond_page(struct MHD_Connection *connection, unsigned status,
-                                   const char *type, const char *policy, const struct sr_buf *page)
+                                    const char *type, const char *policy, const struct sr_buf *page)
 {
     struct MHD_Response *response = MHD_create_response_from_buffer(
         page->size, page->size == 0 ? "" : (void *)page->data, MHD_RESPMEM_MUST_COPY);
@@ -172,7 +172,7 @@ static enum MHD_Result respond_page(struct MHD_Connection *connection, unsigned 
 }
 
 static enum MHD_Result respond_text(struct MHD_Connection *connection, unsigned status,
-                                   const char *text)
+                                    const char *text)
 {
     struct sr_buf page = {0};
     sr_buf_append(&page, text, strlen(text));
@@ -211,7 +211,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     bool is_probe = strcmp(path, "/livez") == 0 || strcmp(path, "/readyz") == 0;
     if (is_unauthenticated && !(is_probe && admin->options.unauthenticated_probes)) {
         return respond_text(connection, MHD_HTTP_FORBIDDEN,
-                           "a client certificate of the CA in admin.tls.ca is required\n");
+                            "a client certificate of the CA in admin.tls.ca is required\n");
     }
     const struct route *route = find_route(path);
     if (route == NULL) {
@@ -295,10 +295,11 @@ static int start_daemon(struct sr_admin *admin, struct sr_err *err)
                                            {MHD_OPTION_END, 0, NULL}};
     admin->daemon = MHD_start_daemon(
         flags, 0, NULL, NULL, on_request, admin, MHD_OPTION_EXTERNAL_LOGGER, on_log, NULL,
-        MHD_OPTION_CONNECTION_LIMIT, (unsigned)SR_ADMIN_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-        (unsigned)CONNECTION_TIMEOUT_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        (size_t)CONNECTION_BYTES_MAX, MHD_OPTION_NOTIFY_CONNECTION, on_connection, admin,
-        MHD_OPTION_ARRAY, tls ? tls_options : &tls_options[4], MHD_OPTION_END);
+        MHD_OPTION_CONNECTION_LIMIT, (unsigned)SR_ADMIN_CONNECTIONS_MAX,
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CONNECTION_TIMEOUT_S,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES_MAX,
+        MHD_OPTION_NOTIFY_CONNECTION, on_connection, admin, MHD_OPTION_ARRAY,
+        tls ? tls_options : &tls_options[4], MHD_OPTION_END);
     if (admin->daemon == NULL) {
         return sr_err_set(err, SR_NETWORK, "listen on %s: the HTTP server does not start",
                           admin->options.listen);

@@ -23,7 +23,7 @@ struct sr_admin;
 /* What reloads have done. */
 struct sr_admin_reloads {
     _Atomic(const char *) zone; /* NULL: as at the start */
-    atomic_bool is_rejected;     /* the last one */
+    atomic_bool is_rejected;    /* the last one */
     atomic_uint need_restart;   /* how many settings */
 };
 
@@ -31,7 +31,8 @@ struct sr_admin_options {
     const char *listen;
     const struct sr_tls_files *tls; /* NULL: plain HTTP */
     const char *loopback_listen;    /* also serve plain HTTP at this address; may be NULL */
-    bool unauthenticated_probes; /* /livez and /readyz tell their status code without a certificate */
+    bool unauthenticated_probes; /* /livez and /readyz tell their status code without a certificate
+                                  */
     const char *node_name;
     const char *zone;
     const char *cluster_name;

@@ -47,15 +47,14 @@ static void put_jobs(const struct sr_backup_page *backup, const char *name, cons
 }
 
 static const Strongroom__BackupChain *chain_of(const struct sr_backup_page *backup,
-                                                const struct sr_backup_target *target,
-                                                enum sr_archive_kind kind)
+                                               const struct sr_backup_target *target,
+                                               enum sr_archive_kind kind)
 {
     return sr_backup_chain(backup->catalog, target->name, kind);
 }
 
-static bool last_success(const struct sr_backup_page *backup,
-                         const struct sr_backup_target *target, enum sr_archive_kind kind,
-                         double *ret)
+static bool last_success(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+                         enum sr_archive_kind kind, double *ret)
 {
     const Strongroom__BackupChain *chain = chain_of(backup, target, kind);
     *ret = chain == NULL ? 0 : (double)chain->finished_ms / 1000;
@@ -95,7 +94,7 @@ static bool duration(const struct sr_backup_page *backup, const struct sr_backup
 }
 
 static bool in_progress(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                     enum sr_archive_kind kind, double *ret)
+                        enum sr_archive_kind kind, double *ret)
 {
     (void)backup;
     *ret = (double)sr_gauge_read(&job_of(target, kind)->in_progress);
@@ -103,7 +102,7 @@ static bool in_progress(const struct sr_backup_page *backup, const struct sr_bac
 }
 
 static bool completed(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                    enum sr_archive_kind kind, double *ret)
+                      enum sr_archive_kind kind, double *ret)
 {
     (void)backup;
     *ret = (double)sr_counter_read(&job_of(target, kind)->completed);
@@ -111,8 +110,8 @@ static bool completed(const struct sr_backup_page *backup, const struct sr_backu
 }
 
 static bool uploaded_bytes(const struct sr_backup_page *backup,
-                          const struct sr_backup_target *target, enum sr_archive_kind kind,
-                          double *ret)
+                           const struct sr_backup_target *target, enum sr_archive_kind kind,
+                           double *ret)
 {
     (void)backup;
     *ret = (double)sr_counter_read(&job_of(target, kind)->uploaded_bytes);
@@ -127,8 +126,9 @@ static bool takeovers(const struct sr_backup_page *backup, const struct sr_backu
     return true;
 }
 
-static bool missing_detected(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                   enum sr_archive_kind kind, double *ret)
+static bool missing_detected(const struct sr_backup_page *backup,
+                             const struct sr_backup_target *target, enum sr_archive_kind kind,
+                             double *ret)
 {
     (void)backup;
     *ret = (double)sr_counter_read(&job_of(target, kind)->missing_detected);
@@ -155,7 +155,7 @@ static bool lag_revisions(const struct sr_backup_page *backup,
 }
 
 static bool full_stored(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                      enum sr_archive_kind kind, double *ret)
+                        enum sr_archive_kind kind, double *ret)
 {
     size_t count = 0;
     size_t untested = 0;
@@ -165,8 +165,8 @@ static bool full_stored(const struct sr_backup_page *backup, const struct sr_bac
 }
 
 static bool full_untested(const struct sr_backup_page *backup,
-                               const struct sr_backup_target *target, enum sr_archive_kind kind,
-                               double *ret)
+                          const struct sr_backup_target *target, enum sr_archive_kind kind,
+                          double *ret)
 {
     size_t count = 0;
     size_t untested = 0;
@@ -175,9 +175,8 @@ static bool full_untested(const struct sr_backup_page *backup,
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool full_missing(const struct sr_backup_page *backup,
-                              const struct sr_backup_target *target, enum sr_archive_kind kind,
-                              double *ret)
+static bool full_missing(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+                         enum sr_archive_kind kind, double *ret)
 {
     *ret = 0;
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
@@ -187,16 +186,18 @@ static bool full_missing(const struct sr_backup_page *backup,
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool prefix_conflict(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                      enum sr_archive_kind kind, double *ret)
+static bool prefix_conflict(const struct sr_backup_page *backup,
+                            const struct sr_backup_target *target, enum sr_archive_kind kind,
+                            double *ret)
 {
     uint64_t own = backup->cluster_id;
     *ret = sr_backup_prefix_id(backup->catalog, target->name, own) != own ? 1 : 0;
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool last_test_success(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                        enum sr_archive_kind kind, double *ret)
+static bool last_test_success(const struct sr_backup_page *backup,
+                              const struct sr_backup_target *target, enum sr_archive_kind kind,
+                              double *ret)
 {
     const Strongroom__BackupEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
     *ret = entry == NULL ? 0 : (double)entry->tested_ms / 1000;
@@ -204,8 +205,8 @@ static bool last_test_success(const struct sr_backup_page *backup, const struct 
 }
 
 static bool test_duration(const struct sr_backup_page *backup,
-                           const struct sr_backup_target *target, enum sr_archive_kind kind,
-                           double *ret)
+                          const struct sr_backup_target *target, enum sr_archive_kind kind,
+                          double *ret)
 {
     const Strongroom__BackupEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
     *ret = entry == NULL ? 0 : (double)entry->test_duration_ms / 1000;
@@ -247,8 +248,7 @@ static const struct {
      SR_FAMILY_GAUGE, prefix_conflict},
     {"offsite_last_proven_restore_timestamp_seconds",
      "When a drill last restored a snapshot; 0: never.", SR_FAMILY_GAUGE, last_test_success},
-    {"offsite_drill_duration_seconds", "How long that drill took.", SR_FAMILY_GAUGE,
-     test_duration},
+    {"offsite_drill_duration_seconds", "How long that drill took.", SR_FAMILY_GAUGE, test_duration},
 };
 
 #define FAILURES "offsite_failures_total"

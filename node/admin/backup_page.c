@@ -82,7 +82,8 @@ static void put_target(const struct sr_backup_page *backup, const struct sr_back
     sr_json_number(json, "unproven", untested);
     sr_json_number(json, "last_proven_restore_ms", tested == NULL ? 0 : tested->tested_ms);
     sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->incremental->lag_ms));
-    sr_json_integer(json, "lag_revisions", (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
+    sr_json_integer(json, "lag_revisions",
+                    (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
     sr_restore_tests_page(backup, target, json);
     put_chain(backup, target, SR_ARCHIVE_FULL, json);
     put_chain(backup, target, SR_ARCHIVE_INCREMENTAL, json);

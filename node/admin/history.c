@@ -20,8 +20,8 @@ void sr_admin_history_tick(struct sr_admin_history *history, const struct sr_adm
     static const char *const writes[] = {"/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange",
                                          "/etcdserverpb.KV/Txn"};
     if (history->sample_count > 0 &&
-        now_ms <
-            history->ring[(history->sample_count - 1) % SR_ADMIN_SAMPLES].at_ms + SR_ADMIN_SAMPLE_MS) {
+        now_ms < history->ring[(history->sample_count - 1) % SR_ADMIN_SAMPLES].at_ms +
+                     SR_ADMIN_SAMPLE_MS) {
         return;
     }
     struct sr_admin_sample sample = {.at_ms = now_ms,
@@ -62,7 +62,8 @@ void sr_admin_history_page(const struct sr_admin_history *history, uint64_t now_
                            struct sr_buf *page)
 {
     struct sr_json json = {.out = page};
-    uint64_t oldest = history->sample_count > SR_ADMIN_SAMPLES ? history->sample_count - SR_ADMIN_SAMPLES : 0;
+    uint64_t oldest =
+        history->sample_count > SR_ADMIN_SAMPLES ? history->sample_count - SR_ADMIN_SAMPLES : 0;
     sr_json_begin(&json, NULL, '[');
     for (uint64_t i = oldest + 1; i < history->sample_count; i++) {
         const struct sr_admin_sample *before = &history->ring[(i - 1) % SR_ADMIN_SAMPLES];

@@ -88,7 +88,8 @@ static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
     for (size_t i = 0; membership != NULL && i < membership->n_alarms; i++) {
         struct sr_buf labels = {0};
         char id[17];
-        (void)snprintf(id, sizeof(id), "%016llx", (unsigned long long)membership->alarms[i]->member_id);
+        (void)snprintf(id, sizeof(id), "%016llx",
+                       (unsigned long long)membership->alarms[i]->member_id);
         sr_labels_add(&labels, "id", id);
         sr_labels_add(&labels, "alarm", sr_alarm_name((int)membership->alarms[i]->alarm));
         sr_exposition_integer(page, "alarm", (const char *)labels.data, 1);

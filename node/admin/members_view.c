@@ -21,8 +21,8 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
     }
     ret->progress_count =
         sr_consensus_progress(node->consensus, ret->progress, &ret->progress_age_ms);
-    ret->has_zones = ret->membership != NULL && ret->membership->epoch > 0 && ret->progress_count > 0 &&
-                     ret->membership->n_members <= SR_MEMBERS_MAX &&
+    ret->has_zones = ret->membership != NULL && ret->membership->epoch > 0 &&
+                     ret->progress_count > 0 && ret->membership->n_members <= SR_MEMBERS_MAX &&
                      ret->progress_age_ms <= SR_PROGRESS_AGE_MS_MAX;
     if (ret->has_zones) {
         struct sr_zone_member zones[SR_MEMBERS_MAX];

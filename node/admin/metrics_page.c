@@ -68,7 +68,8 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
 }
 
 static void put_validity(struct sr_buf *page, const char *name,
-                         const struct sr_certificate_expiry *expiries, size_t count, bool is_lifetime)
+                         const struct sr_certificate_expiry *expiries, size_t count,
+                         bool is_lifetime)
 {
     sr_exposition_header(page, name,
                          is_lifetime ? "Period of validity of a certificate or revocation list."
@@ -87,7 +88,8 @@ static void put_validity(struct sr_buf *page, const char *name,
 static void put_certificates(const struct sr_admin_options *node, struct sr_buf *page)
 {
     struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
-    size_t count = node->certificates == NULL ? 0 : sr_certificates_expiries(node->certificates, expiries);
+    size_t count =
+        node->certificates == NULL ? 0 : sr_certificates_expiries(node->certificates, expiries);
     if (count > 0) {
         sr_exposition_single(page, "certificate_check_failed",
                              "1 while new TLS files are rejected, or those in use fail a check.",

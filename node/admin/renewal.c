@@ -29,7 +29,7 @@ struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_po
 }
 
 int sr_port_tls_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
-                    struct sr_err *err)
+                     struct sr_err *err)
 {
     enum sr_port end = config->admin.tls != NULL ? SR_PORT_COUNT : SR_PORT_ADMIN;
     ret[SR_PORT_CLIENT] = ret[SR_PORT_PEER] = ret[SR_PORT_ADMIN] = NULL;

@@ -16,7 +16,7 @@ struct sr_tls_files sr_tls_files_of(const struct sr_config_tls *tls);
 struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_port port);
 /* Read the files of all ports. @ret has NULL for a port without TLS, and for all after an error. */
 int sr_port_tls_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
-                    struct sr_err *err);
+                     struct sr_err *err);
 /* Free what that has read. */
 void sr_port_tls_unload(struct sr_tls_bundle *bundles[SR_PORT_COUNT]);
 

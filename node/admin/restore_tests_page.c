@@ -12,7 +12,7 @@
 
 /* The full backup of @target that was tested last. NULL: none was. */
 static const Strongroom__BackupEntry *last_tested(const struct sr_backup_page *backup,
-                                                    const char *target)
+                                                  const char *target)
 {
     const Strongroom__BackupEntry *found = NULL;
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
@@ -26,7 +26,7 @@ static const Strongroom__BackupEntry *last_tested(const struct sr_backup_page *b
 }
 
 typedef bool (*test_value)(const struct sr_backup_page *backup,
-                            const struct sr_backup_target *target, long long *ret);
+                           const struct sr_backup_target *target, long long *ret);
 
 static bool last_successful(const struct sr_backup_page *backup,
                             const struct sr_backup_target *target, long long *ret)
@@ -37,7 +37,7 @@ static bool last_successful(const struct sr_backup_page *backup,
 }
 
 static bool in_progress(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                     long long *ret)
+                        long long *ret)
 {
     (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_gauge_read(&target->tests->in_progress);
@@ -45,23 +45,23 @@ static bool in_progress(const struct sr_backup_page *backup, const struct sr_bac
 }
 
 static bool successes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                   long long *ret)
+                      long long *ret)
 {
     (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->passed);
     return target->tests != NULL;
 }
 
-static bool imported(const struct sr_backup_page *backup,
-                           const struct sr_backup_target *target, long long *ret)
+static bool imported(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+                     long long *ret)
 {
     (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->imported);
     return target->tests != NULL;
 }
 
-static bool fetched_bytes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                        long long *ret)
+static bool fetched_bytes(const struct sr_backup_page *backup,
+                          const struct sr_backup_target *target, long long *ret)
 {
     (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->fetched_bytes);

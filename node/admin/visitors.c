@@ -61,7 +61,7 @@ static void close_client(struct sr_admin_listener *listener, struct client *clie
 }
 
 void sr_admin_listener_notify(struct sr_admin_listener *listener, void **state,
-                        enum MHD_ConnectionNotificationCode what)
+                              enum MHD_ConnectionNotificationCode what)
 {
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
         *state = listener->arriving;
@@ -84,7 +84,8 @@ void sr_admin_listener_reset_deadline(struct MHD_Connection *connection)
     }
 }
 
-static void add_client(struct sr_admin_listener *listener, int fd, const struct sockaddr_storage *address)
+static void add_client(struct sr_admin_listener *listener, int fd,
+                       const struct sockaddr_storage *address)
 {
     struct client *client = sr_zalloc(sizeof(*client));
     client->handshake.fd = fd;
@@ -95,8 +96,8 @@ static void add_client(struct sr_admin_listener *listener, int fd, const struct 
         close_client(listener, sr_container(evicted, struct client, handshake));
     }
     listener->arriving = client;
-    /* This closes the socket if it fails. Only if it called sr_admin_listener_notify before, that has
-     * taken the visitor. */
+    /* This closes the socket if it fails. Only if it called sr_admin_listener_notify before, that
+     * has taken the visitor. */
     (void)MHD_add_connection(listener->daemon, fd, (const struct sockaddr *)address,
                              sr_address_size(address));
     if (listener->arriving != NULL) {
@@ -172,7 +173,7 @@ static void *listener_main(void *arg)
 /* ---- Up and down ---- */
 
 int sr_admin_listener_open(const char *address, size_t connections, struct sr_admin_listener **ret,
-                       struct sr_err *err)
+                           struct sr_err *err)
 {
     int fd = -1;
     int status = sr_listen(address, false, &fd, err);
@@ -198,7 +199,7 @@ unsigned sr_admin_listener_port(const struct sr_admin_listener *listener)
 }
 
 void sr_admin_listener_serve(struct sr_admin_listener *listener, struct MHD_Daemon *daemon,
-                       void (*tick)(void *arg, uint64_t now_ms), void *arg)
+                             void (*tick)(void *arg, uint64_t now_ms), void *arg)
 {
     sr_check(!listener->is_serving && daemon != NULL);
     listener->daemon = daemon;

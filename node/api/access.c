@@ -45,7 +45,7 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
 }
 
 bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session *session,
-                           uint64_t now_ms)
+                          uint64_t now_ms)
 {
     const Strongroom__LoginPolicy *rules = api_login_rules(api);
     return time_since(session->used_ms, now_ms) <= rules->token_idle_timeout_ms &&
@@ -67,7 +67,7 @@ static const char *user_of_token(struct sr_api *api, const char *token)
 }
 
 enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
-                                   Strongroom__Caller *ret)
+                               Strongroom__Caller *ret)
 {
     const struct sr_access *access = api->access;
     strongroom__caller__init(ret);
@@ -101,9 +101,8 @@ enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *
 
 /* ---- What ---- */
 
-enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call,
-                                  enum sr_right right, struct sr_bytes key,
-                                  struct sr_bytes range_end)
+enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, enum sr_right right,
+                              struct sr_bytes key, struct sr_bytes range_end)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
@@ -153,7 +152,7 @@ static bool permits_keys(struct sr_access *access, const char *user,
 }
 
 enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,
-                                          const ProtobufCMessage *message)
+                                      const ProtobufCMessage *message)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
@@ -163,8 +162,7 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
     if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
         return error;
     }
-    return permits_keys(api->access, caller.user, message) ? SR_API_NONE
-                                                               : SR_API_PERMISSION_DENIED;
+    return permits_keys(api->access, caller.user, message) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call)
@@ -185,11 +183,10 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
         return error;
     }
     return sr_access_has_role(api->access, caller.user, "export") ? SR_API_NONE
-                                                                      : SR_API_EXPORT_DENIED;
+                                                                  : SR_API_EXPORT_DENIED;
 }
 
-void api_fill_caller(struct sr_api *api, const struct sr_call *call,
-                         Strongroom__Caller *ret)
+void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)
 {
     (void)api_identify(api, call, ret); /* nobody: apply says so, if it matters by then */
     ret->administrator = api_is_listed_admin(api, call);

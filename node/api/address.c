@@ -14,15 +14,15 @@
 /* Whether the change needs no check: it will fail anyway, changes nothing, or is about a place that
  * no node has taken yet, or there is no other member. */
 static bool needs_no_probe(const Strongroom__Membership *membership,
-                        const Strongroom__MemberInfo *known, const char *address)
+                           const Strongroom__MemberInfo *known, const char *address)
 {
     return known == NULL || known->feature_level == 0 || membership->n_members == 1 ||
            !sr_is_address(address) || strcmp(known->peer_address, address) == 0;
 }
 
 bool api_address_check(struct sr_api *api, struct sr_call *call,
-                           const Strongroom__Membership *membership, uint64_t member,
-                           const char *address, bool forced)
+                       const Strongroom__Membership *membership, uint64_t member,
+                       const char *address, bool forced)
 {
     const struct sr_api_env *env = api->env;
     const Strongroom__MemberInfo *known = api_membership_find(membership, member);
@@ -38,15 +38,15 @@ bool api_address_check(struct sr_api *api, struct sr_call *call,
     struct api_pending *pending = api_pending_add(api, call, API_PENDING_PROBE);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
-    } else if (!sr_probes_start(env->probes, api->origin, pending->sequence, member,
-                              known->name, address)) {
+    } else if (!sr_probes_start(env->probes, api->origin, pending->sequence, member, known->name,
+                                address)) {
         api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
     }
     return false;
 }
 
 void api_address_on_result(struct sr_api *api, struct api_pending *pending,
-                              const struct sr_result *result)
+                           const struct sr_result *result)
 {
     if (result->error != SR_API_NONE) {
         api_pending_fail(api, pending, result->error);

@@ -23,7 +23,7 @@ static bool matches_type(Etcdserverpb__AlarmType requested, uint32_t type)
 }
 
 size_t api_alarms(const struct sr_api *api, Etcdserverpb__AlarmType type,
-                      Etcdserverpb__AlarmMember out[API_ALARMS_MAX])
+                  Etcdserverpb__AlarmMember out[API_ALARMS_MAX])
 {
     const struct sr_api_env *env = api->env;
     bool own = matches_type(type, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !api_has_space(env);
@@ -47,8 +47,7 @@ size_t api_alarms(const struct sr_api *api, Etcdserverpb__AlarmType type,
     return count;
 }
 
-static void reply_alarms(struct sr_api *api, struct sr_call *call,
-                         Etcdserverpb__AlarmType type)
+static void reply_alarms(struct sr_api *api, struct sr_call *call, Etcdserverpb__AlarmType type)
 {
     Etcdserverpb__AlarmMember alarms[API_ALARMS_MAX];
     Etcdserverpb__AlarmMember *pointers[API_ALARMS_MAX];
@@ -72,7 +71,7 @@ static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t memb
 {
     (void)member;
     api_reply_body(api, call, result->revision, result->term,
-                       (struct sr_bytes){result->body.data, result->body.size});
+                   (struct sr_bytes){result->body.data, result->body.size});
 }
 
 static void change_alarm(struct sr_api *api, struct sr_call *call,
@@ -94,7 +93,7 @@ static void change_alarm(struct sr_api *api, struct sr_call *call,
         change.clear = &alarm;
     }
     api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_change, .member = request->memberid});
+               &(struct api_change){.finish = reply_change, .member = request->memberid});
     strongroom__membership__free_unpacked(membership, NULL);
 }
 

@@ -27,8 +27,7 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
 }
 
 /* Whether @call may go on. If not, it has failed, or runs again when this node has caught up. */
-static bool admits(struct sr_api *api, struct sr_call *call,
-                   const struct api_method *method)
+static bool admits(struct sr_api *api, struct sr_call *call, const struct api_method *method)
 {
     enum sr_api_error error = api_admit_anonymous(api, call);
     if (error == SR_API_NONE || method->handle == api_authenticate) {
@@ -62,8 +61,8 @@ static void dispatch_call(struct sr_api *api, struct sr_call *call)
         sr_arena_reset(&api->arena);
         return;
     }
-    ProtobufCMessage *message = sr_message_unpack(method->request, &api->arena,
-                                                  call->message.data, call->message.size, &err);
+    ProtobufCMessage *message = sr_message_unpack(method->request, &api->arena, call->message.data,
+                                                  call->message.size, &err);
     enum sr_api_error error =
         message == NULL ? SR_API_NONE : api_check_admission(api, call, method, message);
     if (message == NULL) {
@@ -80,8 +79,8 @@ static void dispatch_call(struct sr_api *api, struct sr_call *call)
 
 ProtobufCMessage *api_unpack_request(struct sr_api *api, const struct sr_call *call)
 {
-    return sr_message_unpack(api_method_of(call->path)->request, &api->arena,
-                             call->message.data, call->message.size, NULL);
+    return sr_message_unpack(api_method_of(call->path)->request, &api->arena, call->message.data,
+                             call->message.size, NULL);
 }
 
 static bool is_stream(void *arg, const char *path)
@@ -107,9 +106,8 @@ static bool on_message(void *arg, struct sr_call *call)
         }
     }
     struct sr_err err = {0};
-    ProtobufCMessage *message =
-        sr_message_unpack(api_method_of(call->path)->request, &api->arena,
-                          call->message.data, call->message.size, &err);
+    ProtobufCMessage *message = sr_message_unpack(api_method_of(call->path)->request, &api->arena,
+                                                  call->message.data, call->message.size, &err);
     bool accepted = true;
     if (message == NULL) {
         api_stream_cancel(api, stream);
@@ -191,8 +189,7 @@ static bool on_page(void *arg, struct sr_rpc_page *page)
 
 /* ---- Life ---- */
 
-struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin,
-                                  struct sr_mailbox *mailbox)
+struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox)
 {
     struct sr_api *api = sr_zalloc(sizeof(*api));
     api->env = env;

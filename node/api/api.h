@@ -61,7 +61,7 @@ struct sr_api_env {
     /* As sr_peers_version. NULL: none is known. */
     void (*version)(void *arg, uint64_t member, char *ret);
     struct sr_watch_metrics *watch_metrics;
-    unsigned watch_progress_interval_ms;                 /* how often quiet watchers hear how far they are */
+    unsigned watch_progress_interval_ms;        /* how often quiet watchers hear how far they are */
     const struct sr_certificates *certificates; /* to warn before they end; NULL: no warnings */
     struct sr_probes *probes; /* asks members at their new addresses; NULL: does not ask */
     /* Make a page for a client, as sr_rpc_handler.on_page. Any thread. NULL: there are none. */
@@ -81,7 +81,7 @@ struct sr_api_env {
 /* @mailbox is that of the client loop, and @origin its number (node/consensus/answer.h). Answers
  * come there. The service also posts to it itself, to go on with a long read in a later turn. */
 struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin,
-                                  struct sr_mailbox *mailbox);
+                          struct sr_mailbox *mailbox);
 /* Call it after sr_rpc_free, which delivers all mail. NULL is fine. */
 void sr_api_free(struct sr_api *api);
 /* The callbacks for sr_rpc_set_handler. */

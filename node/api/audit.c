@@ -28,8 +28,7 @@ void api_audit_close(struct sr_api *api)
 const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api)
 {
     struct api_audit *audit = api->audit;
-    if (audit->state == NULL ||
-        audit->state->epoch != sr_store_audit_epoch(api->env->store)) {
+    if (audit->state == NULL || audit->state->epoch != sr_store_audit_epoch(api->env->store)) {
         sr_audit_state_free(audit->state);
         audit->state = sr_store_audit(api->env->store);
     }
@@ -48,23 +47,23 @@ bool api_audit_is_on(struct sr_api *api)
 static void name_operation(const char *path, struct sr_buf *out)
 {
     static const char *const aliases[][2] = {{"Watch/Watch", "watch"},
-                                            {"KV/Compact", "compaction"},
-                                            {"Auth/Authenticate", "auth.login"},
-                                            {"Auth/AuthEnable", "auth.enable"},
-                                            {"Auth/AuthDisable", "auth.disable"},
-                                            {"Auth/UserChangePassword", "auth.user_password"},
-                                            {"Auth/UserGrantRole", "auth.user_grant"},
-                                            {"Auth/UserRevokeRole", "auth.user_revoke"},
-                                            {"Auth/RoleGrantPermission", "auth.role_grant"},
-                                            {"Auth/RoleRevokePermission", "auth.role_revoke"},
-                                            {"Cluster/UserUnlock", "auth.unlock"},
-                                            {"Cluster/BackupRemoveTarget", "offsite.forget"},
-                                            {"Cluster/MemberAdd", "cluster.add"},
-                                            {"Cluster/MemberRemove", "cluster.remove"},
-                                            {"Cluster/MemberUpdate", "cluster.update"},
-                                            {"Cluster/MemberPromote", "cluster.promote"},
-                                            {"Lease/LeaseGrant", "lease.grant"},
-                                            {"Lease/LeaseRevoke", "lease.revoke"}};
+                                             {"KV/Compact", "compaction"},
+                                             {"Auth/Authenticate", "auth.login"},
+                                             {"Auth/AuthEnable", "auth.enable"},
+                                             {"Auth/AuthDisable", "auth.disable"},
+                                             {"Auth/UserChangePassword", "auth.user_password"},
+                                             {"Auth/UserGrantRole", "auth.user_grant"},
+                                             {"Auth/UserRevokeRole", "auth.user_revoke"},
+                                             {"Auth/RoleGrantPermission", "auth.role_grant"},
+                                             {"Auth/RoleRevokePermission", "auth.role_revoke"},
+                                             {"Cluster/UserUnlock", "auth.unlock"},
+                                             {"Cluster/BackupRemoveTarget", "offsite.forget"},
+                                             {"Cluster/MemberAdd", "cluster.add"},
+                                             {"Cluster/MemberRemove", "cluster.remove"},
+                                             {"Cluster/MemberUpdate", "cluster.update"},
+                                             {"Cluster/MemberPromote", "cluster.promote"},
+                                             {"Lease/LeaseGrant", "lease.grant"},
+                                             {"Lease/LeaseRevoke", "lease.revoke"}};
     const char *name = strrchr(path, '.') + 1;
     for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++) {
         name = strcmp(name, aliases[i][0]) == 0 ? aliases[i][1] : name;
@@ -91,7 +90,7 @@ static bool lists_lease_keys(const ProtobufCMessage *message)
 }
 
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
-                                   const ProtobufCMessage *message)
+                               const ProtobufCMessage *message)
 {
     struct sr_audit_description *description = &api->audit->description;
     Strongroom__Caller caller;
@@ -99,8 +98,8 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
     name_operation(call->path, &description->operation);
     if (message != NULL && message->descriptor == &etcdserverpb__authenticate_request__descriptor) {
         /* Who does not exist may be a password in the wrong field. */
-        const Strongroom__User *user = sr_access_user(
-            api->access, ((const Etcdserverpb__AuthenticateRequest *)message)->name);
+        const Strongroom__User *user =
+            sr_access_user(api->access, ((const Etcdserverpb__AuthenticateRequest *)message)->name);
         return user != NULL ? user->name : "";
     }
     if (message != NULL && (reads_all_keys(message) || lists_lease_keys(message))) {
@@ -114,8 +113,8 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
 }
 
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
-                                        const char *user, const char *outcome,
-                                        const struct api_pending *pending)
+                                    const char *user, const char *outcome,
+                                    const struct api_pending *pending)
 {
     struct sr_audit_description *description = &api->audit->description;
     Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
@@ -149,8 +148,8 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
     return error != SR_API_NONE ? error : SR_API_TOO_MANY_REQUESTS;
 }
 
-enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call,
-                                      const char *user, api_resume_fn resume)
+enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
+                                  api_resume_fn resume)
 {
     struct api_pending *pending = api_pending_add(api, call, API_PENDING_AUDIT);
     if (pending == NULL) {
@@ -251,8 +250,8 @@ static void on_recorded(struct sr_api *api, struct sr_call *call, uint64_t tag,
     api->is_caught_up = false;
 }
 
-bool api_audit_admits(struct sr_api *api, struct sr_call *call,
-                          const ProtobufCMessage *message, unsigned flags)
+bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                      unsigned flags)
 {
     bool is_flagged = (flags & (AUDITED | AUDITED_ASYNC)) != 0;
     bool is_on = api_audit_is_on(api);
@@ -268,15 +267,14 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call,
     }
     const char *user = api_audit_describe(api, call, message);
     if ((flags & AUDITED_ASYNC) != 0) {
-        call->is_recorded =
-            api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
+        call->is_recorded = api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
         return true;
     }
     /* The reserve of a full disk is for those who make room. */
-    enum sr_api_error error = (is_flagged ? api_audit_has_space(api, call)
-                                          : api_audit_charge_read(api, call))
-                                  ? api_audit_await(api, call, user, on_recorded)
-                                  : SR_API_NO_SPACE;
+    enum sr_api_error error =
+        (is_flagged ? api_audit_has_space(api, call) : api_audit_charge_read(api, call))
+            ? api_audit_await(api, call, user, on_recorded)
+            : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
     }

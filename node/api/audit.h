@@ -42,32 +42,32 @@ bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval);
 
 /* Whether @call may run now. @flags: AUDITED, NOTED, or neither: then its keys decide. False: it
  * has failed, or runs again when it is recorded. */
-bool api_audit_admits(struct sr_api *api, struct sr_call *call,
-                          const ProtobufCMessage *message, unsigned flags);
+bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                      unsigned flags);
 
 /* Begin a note on @call, with its request @message (NULL: not known). Returns the user. */
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
-                                   const ProtobufCMessage *message);
+                               const ProtobufCMessage *message);
 
 /* Propose that note. Its answer comes to @pending; NULL: nowhere. */
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
-                                        const char *user, const char *outcome,
-                                        const struct api_pending *pending);
+                                    const char *user, const char *outcome,
+                                    const struct api_pending *pending);
 
-/* Propose it, and let @call wait. @resume gets the answer, with tag 1. After an error the call is as
- * it was. */
-enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call,
-                                      const char *user, api_resume_fn resume);
+/* Propose it, and let @call wait. @resume gets the answer, with tag 1. After an error the call is
+ * as it was. */
+enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
+                                  api_resume_fn resume);
 
 /* ---- audit_refusals.c ---- */
 
 /* For sr_call.on_fail. @arg: the service. */
 void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
-                           const char *text);
+                       const char *text);
 
 /* Record that @call was refused, with the note that is begun. */
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
-                           const char *outcome);
+                        const char *outcome);
 
 /* Whether @call may make an entry. With full disks, all but administrators pay for it from a
  * budget. */
@@ -81,11 +81,8 @@ void api_audit_tick(struct sr_api *api, uint64_t now_ns);
 
 /* ---- v1_audit.c: methods ---- */
 
-void api_audit_status(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message);
-void api_audit_read(struct sr_api *api, struct sr_call *call,
-                        ProtobufCMessage *message);
-void api_audit_apply_policy(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message);
+void api_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+void api_audit_apply_policy(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 
 #endif

@@ -24,7 +24,7 @@
 #define DENIAL_BYTES_MAX 1024
 
 static struct api_audit_budget *budget_of(struct api_audit *audit, const char *actor,
-                                              const char *kind)
+                                          const char *kind)
 {
     struct api_audit_budget *unused = NULL;
     for (size_t i = 0; i < API_AUDIT_BUDGETS - 1; i++) {
@@ -46,8 +46,9 @@ static struct api_audit_budget *budget_of(struct api_audit *audit, const char *a
 /* Harmless errors must not use up the entries for guessed passwords and forbidden keys. */
 static const char *kind_of(const char *outcome)
 {
-    static const enum sr_api_error separate[] = {SR_API_AUTHENTICATION_FAILED, SR_API_PERMISSION_DENIED,
-                                            SR_API_NOT_ADMINISTRATOR, SR_API_EXPORT_DENIED};
+    static const enum sr_api_error separate[] = {SR_API_AUTHENTICATION_FAILED,
+                                                 SR_API_PERMISSION_DENIED, SR_API_NOT_ADMINISTRATOR,
+                                                 SR_API_EXPORT_DENIED};
     for (size_t i = 0; i < sizeof(separate) / sizeof(separate[0]); i++) {
         if (strcmp(outcome, sr_audit_outcome(separate[i])) == 0) {
             return sr_audit_outcome(separate[i]);
@@ -60,16 +61,14 @@ static const char *kind_of(const char *outcome)
 static const char *client_name(struct sr_api *api, const struct sr_call *call)
 {
     Strongroom__Caller caller;
-    return call->actor[0] == 0 && api_identify(api, call, &caller) == SR_API_NONE
-               ? caller.user
-               : call->actor;
+    return call->actor[0] == 0 && api_identify(api, call, &caller) == SR_API_NONE ? caller.user
+                                                                                  : call->actor;
 }
 
 /* Charge the entry of @call to its client's allowance. False: that is used up. */
 static bool charge_entry(struct sr_api *api, const struct sr_call *call, const char *kind)
 {
-    struct api_audit_budget *budget =
-        budget_of(api->audit, client_name(api, call), kind);
+    struct api_audit_budget *budget = budget_of(api->audit, client_name(api, call), kind);
     size_t cost = 1 + call->message.size / DENIAL_BYTES_MAX;
     if (budget->spent + cost > BUDGET) {
         return false;
@@ -80,10 +79,8 @@ static bool charge_entry(struct sr_api *api, const struct sr_call *call, const c
 
 bool api_audit_has_space(struct sr_api *api, const struct sr_call *call)
 {
-    return !api_audit_is_on(api) || api_accepts_puts(api) ||
-           api_is_listed_admin(api, call) ||
-           (api->env->administrator_count == 0 &&
-            api_permits_root(api, call) == SR_API_NONE) ||
+    return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_listed_admin(api, call) ||
+           (api->env->administrator_count == 0 && api_permits_root(api, call) == SR_API_NONE) ||
            charge_entry(api, call, "room");
 }
 
@@ -92,8 +89,7 @@ bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call)
     if (!api_accepts_puts(api)) {
         return false;
     }
-    if (!sr_store_audit_is_over_budget(api->env->store) ||
-        charge_entry(api, call, "read")) {
+    if (!sr_store_audit_is_over_budget(api->env->store) || charge_entry(api, call, "read")) {
         return true;
     }
     unsigned not_logged = 0;
@@ -112,7 +108,7 @@ static bool can_record(const struct sr_api *api)
 }
 
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
-                           const char *outcome)
+                        const char *outcome)
 {
     struct sr_audit_description *description = &api->audit->description;
     struct api_audit_budget *budget = budget_of(api->audit, call->actor, kind_of(outcome));
@@ -143,13 +139,13 @@ static void wipe_password(ProtobufCMessage *message)
 }
 
 void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
-                           const char *text)
+                       const char *text)
 {
     struct sr_api *api = arg;
     enum sr_api_error error = sr_api_error_of_text(text);
     /* "Not now" is no refusal, and a node that says so can hardly record it. */
-    if (!api_audit_is_on(api) || code == SR_GRPC_UNAVAILABLE ||
-        code == SR_GRPC_DEADLINE_EXCEEDED || error == SR_API_TOO_MANY_REQUESTS) {
+    if (!api_audit_is_on(api) || code == SR_GRPC_UNAVAILABLE || code == SR_GRPC_DEADLINE_EXCEEDED ||
+        error == SR_API_TOO_MANY_REQUESTS) {
         return;
     }
     struct sr_arena arena;
@@ -160,8 +156,7 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
     if (error == SR_API_NONE) {
         sr_audit_detail(&api->audit->description, "reason", "%.200s", text);
     }
-    api_audit_rejected(api, call, user,
-                          error == SR_API_NONE ? "REFUSED" : sr_audit_outcome(error));
+    api_audit_rejected(api, call, user, error == SR_API_NONE ? "REFUSED" : sr_audit_outcome(error));
     wipe_password(message);
     sr_arena_close(&arena);
 }
@@ -174,8 +169,7 @@ static bool record_suppressed(struct sr_api *api, const struct api_audit_budget 
     sr_buf_append(&description->operation, operation, strlen(operation));
     sr_audit_detail(description, "refusals", "%" PRIu64, budget->suppressed);
     return api_audit_propose(api, &(struct sr_call){.actor = budget->actor}, "",
-                                 budget->kind != NULL ? budget->kind : "REFUSED",
-                                 NULL) == SR_API_NONE;
+                             budget->kind != NULL ? budget->kind : "REFUSED", NULL) == SR_API_NONE;
 }
 
 void api_audit_tick(struct sr_api *api, uint64_t now_ns)

@@ -35,8 +35,7 @@ static const struct {
 };
 #define CHANGE_COUNT (sizeof(changes) / sizeof(changes[0]))
 
-void api_auth_change(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message)
+void api_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     for (size_t i = 0; i < CHANGE_COUNT; i++) {
@@ -49,8 +48,7 @@ void api_auth_change(struct sr_api *api, struct sr_call *call,
     api_auth_propose(api, call, &change);
 }
 
-void api_auth_propose(struct sr_api *api, struct sr_call *call,
-                          Strongroom__AuthChange *change)
+void api_auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__AuthChange *change)
 {
     if (!api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
         sr_call_fail_api(call, SR_API_LEASES_LEVEL);
@@ -62,8 +60,7 @@ void api_auth_propose(struct sr_api *api, struct sr_call *call,
     (void)api_propose(api, call, &command, API_PENDING_WRITE);
 }
 
-void api_user_unlock(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message)
+void api_user_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__UserUnlockRequest *request =
         (const Strongroom__V1__UserUnlockRequest *)message;
@@ -98,8 +95,7 @@ static void reply(struct sr_api *api, struct sr_call *call, const ProtobufCMessa
 
 /* As in etcd 3.7, anybody may ask whether a login is needed. A bad token is refused all the same.
  */
-void api_auth_status(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message)
+void api_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     if (!api_is_caught_up(api, call)) {
@@ -161,7 +157,7 @@ void api_user_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *m
 
 /* Users may ask what their own roles permit. */
 static enum sr_api_error authorize_role_get(struct sr_api *api, const struct sr_call *call,
-                                      const char *role)
+                                            const char *role)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);

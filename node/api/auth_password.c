@@ -18,7 +18,7 @@
 #define BCRYPT_BYTES 60
 
 void api_password_submit(struct sr_api *api, struct sr_call *call, const char *user,
-                          const char *password, const char *hash, uint64_t tag, api_resume_fn resume)
+                         const char *password, const char *hash, uint64_t tag, api_resume_fn resume)
 {
     struct api_pending *pending = api_pending_add(api, call, API_PENDING_PASSWORD);
     if (pending == NULL) {
@@ -70,8 +70,8 @@ static struct password_request read_request(ProtobufCMessage *message)
 }
 
 /* Propose the change with @hash instead of a password. */
-static void propose_hash(struct sr_api *api, struct sr_call *call,
-                         struct password_request *request, char *hash)
+static void propose_hash(struct sr_api *api, struct sr_call *call, struct password_request *request,
+                         char *hash)
 {
     char empty[] = "";
     sr_secret_wipe(*request->password, strlen(*request->password));
@@ -81,7 +81,7 @@ static void propose_hash(struct sr_api *api, struct sr_call *call,
 }
 
 static void on_hashed(struct sr_api *api, struct sr_call *call, uint64_t tag,
-                     struct sr_result *result)
+                      struct sr_result *result)
 {
     (void)tag;
     ProtobufCMessage *message = api_unpack_request(api, call);
@@ -96,7 +96,7 @@ static void on_hashed(struct sr_api *api, struct sr_call *call, uint64_t tag,
 
 /* etcd wants the base64 of a bcrypt string. */
 static void import_bcrypt(struct sr_api *api, struct sr_call *call,
-                        struct password_request *request)
+                          struct password_request *request)
 {
     unsigned char hash[BCRYPT_BYTES + 3] = {0};
     const char *encoded = *request->hash;
@@ -110,8 +110,7 @@ static void import_bcrypt(struct sr_api *api, struct sr_call *call,
     propose_hash(api, call, request, (char *)hash);
 }
 
-void api_user_password(struct sr_api *api, struct sr_call *call,
-                           ProtobufCMessage *message)
+void api_user_password(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     struct password_request request = read_request(message);
     char text[SR_PASSWORD_TEXT_MAX];
@@ -123,8 +122,7 @@ void api_user_password(struct sr_api *api, struct sr_call *call,
         propose_hash(api, call, &request, empty);
     } else if ((*request.password)[0] == 0 && (*request.hash)[0] != 0) {
         import_bcrypt(api, call, &request);
-    } else if (!sr_password_validate(api_login_rules(api), request.user, *request.password,
-                                    text)) {
+    } else if (!sr_password_validate(api_login_rules(api), request.user, *request.password, text)) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
     } else {
         api_password_submit(api, call, request.user, *request.password, NULL, 0, on_hashed);

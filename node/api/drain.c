@@ -43,12 +43,10 @@ static bool is_lock_available(struct sr_api *api, struct sr_call *call,
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    const Strongroom__MemberInfo *holder =
-        sr_restart_lock_holder(membership, api->env->member_id);
-    const struct sr_member_progress *one =
-        holder != NULL && api_progress(api, progress, &count)
-            ? api_progress_find(progress, count, holder->id)
-            : NULL;
+    const Strongroom__MemberInfo *holder = sr_restart_lock_holder(membership, api->env->member_id);
+    const struct sr_member_progress *one = holder != NULL && api_progress(api, progress, &count)
+                                               ? api_progress_find(progress, count, holder->id)
+                                               : NULL;
     if (one == NULL || !one->caught_up) {
         return true;
     }
@@ -85,7 +83,7 @@ static void drain_member(struct sr_api *api, struct sr_call *call,
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
     change.restarting = self;
     api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = on_lock_acquired, .member = self});
+               &(struct api_change){.finish = on_lock_acquired, .member = self});
 }
 
 void api_drain(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

@@ -34,11 +34,11 @@ bool api_prefetch_subject_key(void *arg, const char *path, struct sr_bytes messa
         return false;
     }
     return sr_subject_encryptor_prefetch(api->encryptor,
-                                    sr_read_bytes(&reader, sr_read_varint(&reader)));
+                                         sr_read_bytes(&reader, sr_read_varint(&reader)));
 }
 
 bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
-                         Strongroom__Command *command)
+                        Strongroom__Command *command)
 {
     const struct sr_config *config = config_of(api);
     struct sr_call *call = pending->call;
@@ -67,8 +67,7 @@ void api_retry_encryption(struct sr_api *api, struct api_pending *pending)
     }
 }
 
-static void propose_step(struct sr_api *api, struct sr_call *call,
-                         const ProtobufCMessage *message,
+static void propose_step(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                          Strongroom__ErasureChange__ChangeCase kind)
 {
     const Strongroom__V1__EraseRequest *request = (const Strongroom__V1__EraseRequest *)message;
@@ -115,15 +114,13 @@ void api_erase(struct sr_api *api, struct sr_call *call, ProtobufCMessage *messa
     propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE);
 }
 
-void api_erasure_cancel(struct sr_api *api, struct sr_call *call,
-                            ProtobufCMessage *message)
+void api_erasure_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL);
 }
 
 /* The role root is not enough, since the requester can grant it. */
-void api_erasure_confirm(struct sr_api *api, struct sr_call *call,
-                             ProtobufCMessage *message)
+void api_erasure_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     if (api_is_listed_admin(api, call)) {
         propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
@@ -132,8 +129,7 @@ void api_erasure_confirm(struct sr_api *api, struct sr_call *call,
     }
 }
 
-void api_erasure_status(struct sr_api *api, struct sr_call *call,
-                            ProtobufCMessage *message)
+void api_erasure_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     struct sr_store *store = api->env->store;

@@ -105,7 +105,8 @@ void api_subrequest_fail_api(struct api_subrequest *subrequest, enum sr_api_erro
 /* What passes is said as it is, so that clients try again. The rest is UNKNOWN, as in etcd. */
 void api_subrequest_propagate_error(struct api_subrequest *subrequest)
 {
-    fail_with(subrequest, subrequest->code == SR_GRPC_UNAVAILABLE ? SR_GRPC_UNAVAILABLE : SR_GRPC_UNKNOWN,
+    fail_with(subrequest,
+              subrequest->code == SR_GRPC_UNAVAILABLE ? SR_GRPC_UNAVAILABLE : SR_GRPC_UNKNOWN,
               subrequest->text);
 }
 
@@ -183,7 +184,7 @@ static const struct sr_call_operations operations = {.reply = on_reply,
                                                      .has_space = has_space};
 
 void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
-                        const ProtobufCMessage *request, api_subrequest_step *step)
+                         const ProtobufCMessage *request, api_subrequest_step *step)
 {
     sr_check(!subrequest->in_flight);
     sr_buf_clear(&subrequest->request);
@@ -193,14 +194,15 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
     protobuf_c_message_pack(request, sr_buf_extend(&subrequest->request, size));
     subrequest->step = step;
     subrequest->in_flight = true;
-    subrequest->call = (struct sr_call){.operations = &operations,
-                                    .path = path,
-                                    .message = {subrequest->request.data, subrequest->request.size},
-                                    .actor = subrequest->actor,
-                                    .client = {subrequest->client.data, subrequest->client.size},
-                                    .token = subrequest->token,
-                                    .started_ns = sr_clock_monotonic_ns(),
-                                    .deadline_ns = UINT64_MAX};
+    subrequest->call =
+        (struct sr_call){.operations = &operations,
+                         .path = path,
+                         .message = {subrequest->request.data, subrequest->request.size},
+                         .actor = subrequest->actor,
+                         .client = {subrequest->client.data, subrequest->client.size},
+                         .token = subrequest->token,
+                         .started_ns = sr_clock_monotonic_ns(),
+                         .deadline_ns = UINT64_MAX};
     api_call_retry(subrequest->api, &subrequest->call, 0);
 }
 
@@ -213,28 +215,28 @@ void api_subrequest_cancel(struct api_subrequest *subrequest)
 }
 
 void *api_subrequest_response(struct api_subrequest *subrequest,
-                            const ProtobufCMessageDescriptor *descriptor)
+                              const ProtobufCMessageDescriptor *descriptor)
 {
     sr_check(!subrequest->in_flight);
     if (subrequest->code != SR_GRPC_OK) {
         api_subrequest_propagate_error(subrequest);
         return NULL;
     }
-    void *response =
-        protobuf_c_message_unpack(descriptor, NULL, subrequest->response.size, subrequest->response.data);
+    void *response = protobuf_c_message_unpack(descriptor, NULL, subrequest->response.size,
+                                               subrequest->response.data);
     sr_check(response != NULL); /* we have packed it */
     return response;
 }
 
 void *api_subrequest_next_message(struct api_subrequest *subrequest,
-                             const ProtobufCMessageDescriptor *descriptor)
+                                  const ProtobufCMessageDescriptor *descriptor)
 {
     if (subrequest->response.size == 0) {
         return NULL;
     }
     size_t size = sr_get_u32(subrequest->response.data);
-    void *message =
-        protobuf_c_message_unpack(descriptor, NULL, size, subrequest->response.data + sizeof(uint32_t));
+    void *message = protobuf_c_message_unpack(descriptor, NULL, size,
+                                              subrequest->response.data + sizeof(uint32_t));
     sr_check(message != NULL);
     sr_buf_consume(&subrequest->response, sizeof(uint32_t) + size);
     sr_buf_trim(&subrequest->response);

@@ -30,8 +30,9 @@ struct api_subrequest {
     /* The client is gone: go on, or end the errand. NULL: just end it. */
     api_subrequest_step *on_client_gone;
     api_subrequest_step *close; /* free what the owner has in it; NULL: nothing */
-    bool run_to_completion;   /* `step` gets the answer of our own call even when the client is gone */
-    bool wants_tick; /* `step` runs with the next tick */
+    bool
+        run_to_completion; /* `step` gets the answer of our own call even when the client is gone */
+    bool wants_tick;       /* `step` runs with the next tick */
     char *actor;
     struct sr_buf client;
     char *token; /* a secret */
@@ -40,7 +41,7 @@ struct api_subrequest {
     struct sr_call call;
     bool in_flight;         /* it has not ended */
     struct sr_buf request;  /* packed */
-    struct sr_buf response;   /* of a stream: each message with its size, u32, before it */
+    struct sr_buf response; /* of a stream: each message with its size, u32, before it */
     enum sr_grpc_code code; /* once it has ended */
     char text[512];
 };
@@ -51,14 +52,14 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
 /* Make a call. @step runs when it is answered, or when there are messages of a stream. The call
  * before this one must have ended. */
 void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
-                        const ProtobufCMessage *request, api_subrequest_step *step);
+                         const ProtobufCMessage *request, api_subrequest_step *step);
 /* The answer of the call: unpacked, to be released with protobuf_c_message_free_unpacked. NULL: it
  * failed, and so has the errand. Do not use that any more. */
 void *api_subrequest_response(struct api_subrequest *subrequest,
-                            const ProtobufCMessageDescriptor *descriptor);
+                              const ProtobufCMessageDescriptor *descriptor);
 /* The next message of a stream, likewise. NULL: there is none now. */
 void *api_subrequest_next_message(struct api_subrequest *subrequest,
-                             const ProtobufCMessageDescriptor *descriptor);
+                                  const ProtobufCMessageDescriptor *descriptor);
 /* End our own call before it ends by itself. */
 void api_subrequest_cancel(struct api_subrequest *subrequest);
 

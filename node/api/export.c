@@ -57,7 +57,7 @@ static int put_bytes(void *arg, struct sr_bytes data, struct sr_err *err)
         sr_mailbox_wake(export->worker.mailbox);
     }
     return atomic_load(&export->worker.stopping) ? sr_err_set(err, SR_CLOSED, "the client is gone")
-                                              : SR_OK;
+                                                 : SR_OK;
 }
 
 static void run_export(struct api_worker *worker)
@@ -86,7 +86,8 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
     if (export->remaining == 0) {
         export->remaining = export->bytes; /* it has just begun, or not yet */
     }
-    uint64_t data = export->remaining > DIGEST_BYTES ? export->remaining - DIGEST_BYTES : export->remaining;
+    uint64_t data =
+        export->remaining > DIGEST_BYTES ? export->remaining - DIGEST_BYTES : export->remaining;
     size_t size = data < BLOB_BYTES_MAX ? (size_t)data : BLOB_BYTES_MAX;
     if (size == 0 || export->ready.size < size) {
         pthread_mutex_unlock(&export->mutex);

@@ -12,7 +12,7 @@
 
 struct hash_worker {
     struct api_worker worker;
-    int64_t revision;              /* the revision; 0: the newest */
+    int64_t revision;           /* the revision; 0: the newest */
     struct sr_etcd_hash result; /* these two: once the thread has ended */
     int status;
 };
@@ -35,7 +35,8 @@ static void run_hash(struct api_worker *worker)
     struct sr_err err = {0};
     task->status = api_worker_wait_flushed(worker, &err);
     if (task->status == SR_OK) {
-        task->status = sr_etcd_hash(worker->store, task->revision, &worker->stopping, &task->result, &err);
+        task->status =
+            sr_etcd_hash(worker->store, task->revision, &worker->stopping, &task->result, &err);
     }
     if (task->status != SR_OK && !atomic_load(&worker->stopping)) {
         sr_log(SR_LOG_WARN, "service", "no hash for etcd", "reason=\"%s\"", err.text);
@@ -50,8 +51,8 @@ static void poll_hash(struct sr_api *api, struct api_stream *stream)
     }
     if (task->status != SR_OK) {
         api_stream_fail(api, stream,
-                            task->status == SR_INVALID ? SR_API_COMPACTED
-                                                      : api_worker_error(task->status));
+                        task->status == SR_INVALID ? SR_API_COMPACTED
+                                                   : api_worker_error(task->status));
         return;
     }
     struct sr_call *call = stream->call;

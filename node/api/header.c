@@ -52,7 +52,7 @@ void api_header_init(struct sr_api *api)
 }
 
 void api_header_append(const struct sr_api *api, struct sr_buf *buf, int64_t revision,
-                           uint64_t term)
+                       uint64_t term)
 {
     uint8_t numbers[2 * FIELD_BYTES_MAX];
     size_t size = put_field(numbers, FIELD_REVISION, (uint64_t)revision);
@@ -81,8 +81,8 @@ struct sr_buf *api_reply_buffer(struct sr_api *api)
     return &api->reply;
 }
 
-void api_reply_body(struct sr_api *api, struct sr_call *call, int64_t revision,
-                        uint64_t term, struct sr_bytes body)
+void api_reply_body(struct sr_api *api, struct sr_call *call, int64_t revision, uint64_t term,
+                    struct sr_bytes body)
 {
     struct sr_buf *reply = api_reply_buffer(api);
     api_header_append(api, reply, revision, term);
@@ -90,12 +90,11 @@ void api_reply_body(struct sr_api *api, struct sr_call *call, int64_t revision,
     sr_call_reply(call, reply);
 }
 
-void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision,
-                        uint64_t term, struct sr_buf *body)
+void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision, uint64_t term,
+                    struct sr_buf *body)
 {
     if (body->size <= API_COPIED_BYTES_MAX) {
-        api_reply_body(api, call, revision, term,
-                           (struct sr_bytes){body->data, body->size});
+        api_reply_body(api, call, revision, term, (struct sr_bytes){body->data, body->size});
         return;
     }
     api_header_append(api, body, revision, term);
@@ -103,7 +102,7 @@ void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision,
 }
 
 void api_pack(struct sr_api *api, struct sr_buf *buf, int64_t revision,
-                  const ProtobufCMessage *response)
+              const ProtobufCMessage *response)
 {
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
@@ -113,7 +112,7 @@ void api_pack(struct sr_api *api, struct sr_buf *buf, int64_t revision,
 }
 
 void api_reply(struct sr_api *api, struct sr_call *call, int64_t revision,
-                   const ProtobufCMessage *response)
+               const ProtobufCMessage *response)
 {
     struct sr_buf *reply = api_reply_buffer(api);
     api_pack(api, reply, revision, response);

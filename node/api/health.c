@@ -46,8 +46,7 @@ struct health_watch {
     bool is_unknown; /* nobody has the service that it asked for, and nobody ever will */
 };
 
-static void send_status(struct sr_api *api, struct health_watch *watch,
-                        serving_status status)
+static void send_status(struct sr_api *api, struct health_watch *watch, serving_status status)
 {
     if (status != watch->reported && sr_call_send(watch->stream.call, pack_status(api, status))) {
         watch->reported = status;
@@ -67,8 +66,7 @@ static void health_free(struct sr_api *api, struct api_stream *stream)
     sr_free(sr_container(stream, struct health_watch, stream));
 }
 
-void api_health_watch(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_health_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_stream_kind kind = {
         .tick = health_tick, .free = health_free, .ignores_node_state = true};

@@ -16,7 +16,8 @@ int api_worker_wait_flushed(struct api_worker *worker, struct sr_err *err)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + SR_REQUEST_TIMEOUT_MS * UINT64_C(1000000);
     while (sr_store_durable_index(worker->store) < worker->index) {
-        if (!sr_clock_sleep(FLUSH_POLL_MS, &worker->stopping) || sr_clock_monotonic_ns() > deadline_ns) {
+        if (!sr_clock_sleep(FLUSH_POLL_MS, &worker->stopping) ||
+            sr_clock_monotonic_ns() > deadline_ns) {
             return sr_err_set(err, SR_AGAIN, "the state was not written to the disk in time");
         }
     }
@@ -33,7 +34,7 @@ static void *worker_main(void *arg)
 }
 
 bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_call *call,
-                       const struct api_worker_kind *kind)
+                      const struct api_worker_kind *kind)
 {
     for (struct sr_list *at = api->workers.next; at != &api->workers; at = at->next) {
         const struct api_worker *other = sr_container(at, struct api_worker, all);

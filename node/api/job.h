@@ -20,12 +20,12 @@ struct api_worker {
     struct sr_mailbox *mailbox; /* of the loop: kick it when there is something to send */
     pthread_t thread;
     atomic_bool stopping; /* the call has ended: kind->stream.free sets it */
-    atomic_bool exited;    /* the thread has, almost */
+    atomic_bool exited;   /* the thread has, almost */
 };
 
 struct api_worker_kind {
     struct api_stream_kind stream;
-    const char *name;                      /* of the thread */
+    const char *name;                        /* of the thread */
     void (*run)(struct api_worker *worker);  /* on the thread */
     void (*free)(struct api_worker *worker); /* after its end */
 };
@@ -33,7 +33,7 @@ struct api_worker_kind {
 /* Serve @call by a thread. A loop has one job of each kind at a time. False: there is one already,
  * and the call was refused; @worker stays the caller's. */
 bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_call *call,
-                       const struct api_worker_kind *kind);
+                      const struct api_worker_kind *kind);
 /* On the thread: wait until the disk has all that was applied before the call. Who asks for the
  * state wants to find there what he has saved before. SR_AGAIN: it takes too long, or the call has
  * ended. */

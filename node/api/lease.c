@@ -8,8 +8,7 @@
 #include "proto/level.h"
 #include "storage/mvcc/leases.h"
 
-void api_lease_grant(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message)
+void api_lease_grant(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__LeaseGrantRequest *request = (Etcdserverpb__LeaseGrantRequest *)message;
     if (!api_has_leases(api)) {
@@ -24,15 +23,13 @@ void api_lease_grant(struct sr_api *api, struct sr_call *call,
     while (request->id == 0) {
         request->id = (int64_t)(api_generate_id() & INT64_MAX);
     }
-    api_propose_lease(
-        api, call,
-        &(Strongroom__LeaseChange){PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
-                                   .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_GRANT,
-                                   .grant = request});
+    api_propose_lease(api, call,
+                      &(Strongroom__LeaseChange){
+                          PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
+                          .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_GRANT, .grant = request});
 }
 
-void api_lease_revoke(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_lease_revoke(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     if (!api_has_leases(api)) {
         sr_call_fail_api(call, SR_API_LEASE_NOT_FOUND);
@@ -51,8 +48,7 @@ bool api_has_leases(const struct sr_api *api)
            sr_leases_granted(api->env->store) > 0;
 }
 
-void api_propose_lease(struct sr_api *api, struct sr_call *call,
-                           Strongroom__LeaseChange *change)
+void api_propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_LEASE;
@@ -62,8 +58,7 @@ void api_propose_lease(struct sr_api *api, struct sr_call *call,
 
 /* ---- How long, and which keys ---- */
 
-void api_lease_time_to_live(struct sr_api *api, struct sr_call *call,
-                                ProtobufCMessage *message)
+void api_lease_time_to_live(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__LeaseTimeToLiveRequest *request =
         (Etcdserverpb__LeaseTimeToLiveRequest *)message;
@@ -77,8 +72,8 @@ void api_lease_time_to_live(struct sr_api *api, struct sr_call *call,
     (void)api_leases_read_index(api, pending, &request->id, 1, false);
 }
 
-bool api_leases_read_index(struct sr_api *api, struct api_pending *pending,
-                        const int64_t *ids, size_t count, bool renews)
+bool api_leases_read_index(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
+                           size_t count, bool renews)
 {
     struct sr_read *read = sr_zalloc(sizeof(*read));
     read->origin = api->origin;
@@ -100,8 +95,7 @@ bool api_leases_read_index(struct sr_api *api, struct api_pending *pending,
 
 /* ---- All of them ---- */
 
-void api_lease_leases(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     struct sr_store *store = api->env->store;

@@ -13,10 +13,10 @@
 
 struct renewals {
     struct api_stream stream;
-    struct sr_buf ids; /* int64_t of each that is not answered, oldest first */
-    size_t in_flight;      /* how many of them consensus has, or had last */
-    bool is_full;      /* the client's next message was refused */
-    bool is_closing;   /* the client sends no more */
+    struct sr_buf ids;   /* int64_t of each that is not answered, oldest first */
+    size_t in_flight;    /* how many of them consensus has, or had last */
+    bool is_full;        /* the client's next message was refused */
+    bool is_closing;     /* the client sends no more */
     uint64_t stalled_ns; /* since when the oldest has made no progress; 0: it has not been asked */
 };
 
@@ -39,11 +39,10 @@ static bool submit_renewals(struct sr_api *api, struct renewals *renewals)
     }
     renewals->in_flight = count_of(renewals);
     return api_leases_read_index(api, pending, (const int64_t *)(void *)renewals->ids.data,
-                              renewals->in_flight, true);
+                                 renewals->in_flight, true);
 }
 
-static bool on_message(struct sr_api *api, struct api_stream *stream,
-                         ProtobufCMessage *message)
+static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCMessage *message)
 {
     struct renewals *renewals = sr_container(stream, struct renewals, stream);
     int64_t id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id;
@@ -58,7 +57,7 @@ static bool on_message(struct sr_api *api, struct api_stream *stream,
 
 /* Answer the renewal of lease @id, of which the leader said @remaining_ms. False: not now. */
 static bool send_response(struct sr_api *api, struct renewals *renewals, int64_t id,
-                       uint64_t remaining_ms, uint64_t term)
+                          uint64_t remaining_ms, uint64_t term)
 {
     struct sr_store *store = api->env->store;
     Etcdserverpb__LeaseKeepAliveResponse response = ETCDSERVERPB__LEASE_KEEP_ALIVE_RESPONSE__INIT;
@@ -91,7 +90,7 @@ static void resume_stream(struct sr_api *api, struct renewals *renewals)
 }
 
 void api_keepalive_on_result(struct sr_api *api, struct api_pending *pending,
-                               const struct sr_result *result)
+                             const struct sr_result *result)
 {
     struct sr_call *call = pending->call;
     struct renewals *renewals =
@@ -155,8 +154,7 @@ static void free_renewals(struct sr_api *api, struct api_stream *stream)
     sr_free(renewals);
 }
 
-void api_lease_keep_alive(struct sr_api *api, struct sr_call *call,
-                              ProtobufCMessage *message)
+void api_lease_keep_alive(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_stream_kind kind = {
         .message = on_message, .half_close = half_close, .tick = tick, .free = free_renewals};

@@ -114,7 +114,7 @@ static bool matches(const struct api_logins *logins, const struct cached_login *
 }
 
 static void cache_login(struct api_logins *logins, const char *user, uint64_t since,
-                     const char *password)
+                        const char *password)
 {
     struct cached_login *entry = find_cached(logins, user);
     if (entry == NULL) {
@@ -133,15 +133,15 @@ static unsigned digit_of(char digit)
     return (unsigned)(digit <= '9' ? digit - '0' : digit - 'a' + 10) & 15;
 }
 
-void api_hash_token(struct sr_api *api, const char *token,
-                        uint8_t ret[SR_TOKEN_HASH_BYTES])
+void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_TOKEN_HASH_BYTES])
 {
     size_t size = strlen(token);
     if (size != SR_TOKEN_TEXT_BYTES) {
         sr_token_hash(token, size, ret); /* none of ours */
         return;
     }
-    struct cached_token *cached = &api->logins->cached_token[digit_of(token[0]) * 16 + digit_of(token[1])];
+    struct cached_token *cached =
+        &api->logins->cached_token[digit_of(token[0]) * 16 + digit_of(token[1])];
     if (CRYPTO_memcmp(cached->token, token, size) != 0) {
         memcpy(cached->token, token, size);
         sr_token_hash(token, size, cached->hash);
@@ -162,8 +162,7 @@ static void reply_token(struct sr_api *api, struct sr_call *call, uint64_t numbe
     sr_secret_wipe(token, sizeof(token));
 }
 
-static void hash_token(const struct sr_api *api, uint64_t number,
-                       uint8_t ret[SR_TOKEN_HASH_BYTES])
+static void hash_token(const struct sr_api *api, uint64_t number, uint8_t ret[SR_TOKEN_HASH_BYTES])
 {
     char token[SR_TOKEN_TEXT_BYTES + 1];
     sr_token_make(api->logins->token_secret, number, token);
@@ -204,8 +203,7 @@ static void on_session(struct sr_api *api, struct sr_call *call, uint64_t number
     sr_arena_reset(&api->arena);
 }
 
-static void start_session(struct sr_api *api, struct sr_call *call, char *user,
-                          uint64_t since)
+static void start_session(struct sr_api *api, struct sr_call *call, char *user, uint64_t since)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     uint64_t number = ++api->logins->last_number;
@@ -247,8 +245,8 @@ static bool flush_failure(struct sr_api *api)
 
 /* Count the wrong password of @request, unless it is a repeat; then return false. flush_failure
  * must have succeeded. */
-static bool count_failure(struct sr_api *api,
-                          const Etcdserverpb__AuthenticateRequest *request, uint64_t since)
+static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRequest *request,
+                          uint64_t since)
 {
     const char *user = request->name;
     if (sr_passwords_is_repeated(api->env->passwords, user, since, request->password)) {
@@ -306,8 +304,7 @@ static void on_checked(struct sr_api *api, struct sr_call *call, uint64_t since,
     sr_arena_reset(&api->arena);
 }
 
-void api_authenticate(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_authenticate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)message;
@@ -317,7 +314,7 @@ void api_authenticate(struct sr_api *api, struct sr_call *call,
     }
     if (!sr_access_auth_state(api->access)->enabled) {
         sr_call_fail_api(call, api->env->login_rules.required ? SR_API_AUTH_PENDING
-                                                                      : SR_API_AUTH_NOT_ENABLED);
+                                                              : SR_API_AUTH_NOT_ENABLED);
         return;
     }
     if (!flush_failure(api)) {
@@ -335,8 +332,8 @@ void api_authenticate(struct sr_api *api, struct sr_call *call,
     }
     if (user == NULL || cached == NULL) {
         api_password_submit(api, call, request->name, request->password,
-                             user == NULL ? "" : user->hash, user == NULL ? NO_USER : user->password_revision,
-                             on_checked);
+                            user == NULL ? "" : user->hash,
+                            user == NULL ? NO_USER : user->password_revision, on_checked);
     } else if (cached->number != 0 && !sr_access_has_failed(api->access, user->name) &&
                is_token_fresh(api, cached->number)) {
         if (api_audit_admits(api, call, message, AUDITED)) {

@@ -25,14 +25,13 @@
 #define ROLE_WAIT_NS UINT64_C(2000000000)
 
 enum sr_api_error api_change_allowed(const struct sr_api *api,
-                                         const Strongroom__Membership *membership)
+                                     const Strongroom__Membership *membership)
 {
     if (membership->epoch > 0) {
         return SR_API_NONE; /* the record was only made once all members knew what it is */
     }
     const struct sr_api_env *env = api->env;
-    unsigned level =
-        env->feature_level == NULL ? SR_FEATURE_LEVEL : env->feature_level(env->arg);
+    unsigned level = env->feature_level == NULL ? SR_FEATURE_LEVEL : env->feature_level(env->arg);
     return level < SR_FEATURE_LEVEL_CLUSTER ? SR_API_CLUSTER_LEVEL : SR_API_MEMBERSHIP_UNKNOWN;
 }
 
@@ -48,8 +47,7 @@ Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call
     return membership;
 }
 
-void api_reject_after_catch_up(struct sr_api *api, struct sr_call *call,
-                           enum sr_api_error error)
+void api_reject_after_catch_up(struct sr_api *api, struct sr_call *call, enum sr_api_error error)
 {
     struct api_pending *pending =
         api->is_caught_up ? NULL : api_pending_add(api, call, API_PENDING_CATCH_UP);
@@ -77,8 +75,8 @@ static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *members
 }
 
 bool api_change_validate(struct sr_api *api, struct sr_call *call,
-                          const Strongroom__Membership *membership, enum sr_rule_action action,
-                          uint64_t target, const char *target_zone, bool forced)
+                         const Strongroom__Membership *membership, enum sr_rule_action action,
+                         uint64_t target, const char *target_zone, bool forced)
 {
     if (api->env->progress == NULL) {
         return true;
@@ -101,8 +99,8 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
     struct sr_zone_member members[SR_MEMBERS_MAX];
     sr_restart_lock_health(membership, progress, count, target, members);
     char reason[SR_RULE_TEXT_MAX];
-    enum sr_rule rule = sr_rules_validate(members, membership->n_members, action, target, target_zone,
-                                       api->env->zone_failure_tolerance, reason);
+    enum sr_rule rule = sr_rules_validate(members, membership->n_members, action, target,
+                                          target_zone, api->env->zone_failure_tolerance, reason);
     if (rule == SR_RULE_NONE) {
         return true;
     }
@@ -143,9 +141,8 @@ static const char *name_of(const Strongroom__ClusterChange *change)
     }
 }
 
-void api_change(struct sr_api *api, struct sr_call *call,
-                    const Strongroom__Membership *membership, Strongroom__ClusterChange *change,
-                    const struct api_change *params)
+void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Membership *membership,
+                Strongroom__ClusterChange *change, const struct api_change *params)
 {
     sr_check(params->finish != NULL && params->saved_result == NULL);
     change->expected_epoch = membership->epoch;
@@ -199,8 +196,7 @@ static bool has_taken_effect(const struct sr_api *api, const struct api_change *
     return (one == NULL ? SR_ROLE_NONE : one->role) == change->role;
 }
 
-void api_change_on_result(struct sr_api *api, struct api_pending *pending,
-                             struct sr_result *result)
+void api_change_on_result(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     sr_check(pending->kind == API_PENDING_CHANGE);
     struct api_change *change = &pending->change;

@@ -18,8 +18,7 @@ struct entry {
 };
 
 /* Clients see no name and no URLs of a place that no node has taken yet. */
-static void describe_member(const Strongroom__MemberInfo *from, bool is_learner,
-                            struct entry *to)
+static void describe_member(const Strongroom__MemberInfo *from, bool is_learner, struct entry *to)
 {
     etcdserverpb__member__init(&to->member);
     (void)snprintf(to->peer_url, sizeof(to->peer_url), "https://%s", from->peer_address);
@@ -59,8 +58,7 @@ static void reply_members(struct sr_api *api, struct sr_call *call)
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-void api_member_list(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message)
+void api_member_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberListRequest *request = (Etcdserverpb__MemberListRequest *)message;
     if (!request->linearizable) {

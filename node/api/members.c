@@ -14,7 +14,7 @@ static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t memb
 {
     (void)member;
     api_reply_body(api, call, 0, result->term,
-                       (struct sr_bytes){result->body.data, result->body.size});
+                   (struct sr_bytes){result->body.data, result->body.size});
 }
 
 /* The address in the only one of @urls. NULL: it is not valid, or there are more: our members have
@@ -53,12 +53,11 @@ void api_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
     change.add = &member;
     api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_change, .member = member.id});
+               &(struct api_change){.finish = reply_change, .member = member.id});
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-void api_member_remove(struct sr_api *api, struct sr_call *call,
-                           ProtobufCMessage *message)
+void api_member_remove(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     uint64_t id = ((const Etcdserverpb__MemberRemoveRequest *)message)->id;
     Strongroom__Membership *membership = api_change_open(api, call);
@@ -71,16 +70,16 @@ void api_member_remove(struct sr_api *api, struct sr_call *call,
     if (api_membership_find(membership, id) == NULL) {
         api_reject_after_catch_up(api, call, SR_API_MEMBER_NOT_FOUND);
     } else if (api_change_validate(api, call, membership, SR_ACTION_REMOVE, id, "", false)) {
-        api_change(
-            api, call, membership, &change,
-            &(struct api_change){
-                .finish = reply_change, .member = id, .waits_for_role = true, .role = SR_ROLE_NONE});
+        api_change(api, call, membership, &change,
+                   &(struct api_change){.finish = reply_change,
+                                        .member = id,
+                                        .waits_for_role = true,
+                                        .role = SR_ROLE_NONE});
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-void api_member_update(struct sr_api *api, struct sr_call *call,
-                           ProtobufCMessage *message)
+void api_member_update(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberUpdateRequest *request =
         (const Etcdserverpb__MemberUpdateRequest *)message;
@@ -101,13 +100,13 @@ void api_member_update(struct sr_api *api, struct sr_call *call,
     change.update = &to;
     if (api_address_check(api, call, membership, request->id, address, false)) {
         api_change(api, call, membership, &change,
-                       &(struct api_change){.finish = reply_change, .member = request->id});
+                   &(struct api_change){.finish = reply_change, .member = request->id});
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
 enum sr_api_error api_check_promotion(const struct sr_api *api,
-                                          const Strongroom__Membership *membership, uint64_t id)
+                                      const Strongroom__Membership *membership, uint64_t id)
 {
     const Strongroom__MemberInfo *member = api_membership_find(membership, id);
     if (member == NULL) {
@@ -128,8 +127,7 @@ enum sr_api_error api_check_promotion(const struct sr_api *api,
     return one != NULL && one->up && one->caught_up ? SR_API_NONE : SR_API_LEARNER_NOT_READY;
 }
 
-void api_member_promote(struct sr_api *api, struct sr_call *call,
-                            ProtobufCMessage *message)
+void api_member_promote(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     uint64_t id = ((const Etcdserverpb__MemberPromoteRequest *)message)->id;
     Strongroom__Membership *membership = api_change_open(api, call);
@@ -143,10 +141,11 @@ void api_member_promote(struct sr_api *api, struct sr_call *call,
     if (error != SR_API_NONE) {
         api_reject_after_catch_up(api, call, error);
     } else if (api_change_validate(api, call, membership, SR_ACTION_PROMOTE, id, "", false)) {
-        api_change(
-            api, call, membership, &change,
-            &(struct api_change){
-                .finish = reply_change, .member = id, .waits_for_role = true, .role = SR_ROLE_VOTER});
+        api_change(api, call, membership, &change,
+                   &(struct api_change){.finish = reply_change,
+                                        .member = id,
+                                        .waits_for_role = true,
+                                        .role = SR_ROLE_VOTER});
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }

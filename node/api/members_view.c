@@ -28,8 +28,7 @@ static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *fr
     return membership;
 }
 
-static void add_initial_members(const struct sr_api_env *env,
-                                Strongroom__Membership *membership)
+static void add_initial_members(const struct sr_api_env *env, Strongroom__Membership *membership)
 {
     sr_check(membership->n_members == 0);
     membership->members = sr_calloc(env->member_count, sizeof(membership->members[0]));
@@ -52,7 +51,7 @@ Strongroom__Membership *api_membership(const struct sr_api *api)
 }
 
 const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *membership,
-                                                    uint64_t id)
+                                                  uint64_t id)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         if (membership->members[i]->id == id) {
@@ -64,8 +63,7 @@ const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *
 
 /* ---- Progress ---- */
 
-bool api_progress(const struct sr_api *api, struct sr_member_progress *out,
-                      size_t *ret_count)
+bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count)
 {
     const struct sr_api_env *env = api->env;
     if (env->progress == NULL) {
@@ -77,7 +75,7 @@ bool api_progress(const struct sr_api *api, struct sr_member_progress *out,
 }
 
 const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
-                                                       size_t count, uint64_t id)
+                                                   size_t count, uint64_t id)
 {
     for (size_t i = 0; i < count; i++) {
         if (list[i].id == id) {
@@ -88,7 +86,7 @@ const struct sr_member_progress *api_progress_find(const struct sr_member_progre
 }
 
 bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *membership,
-                          struct sr_zone_member out[SR_MEMBERS_MAX])
+                      struct sr_zone_member out[SR_MEMBERS_MAX])
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;

@@ -41,12 +41,11 @@ void api_fail_unknown(struct sr_call *call);
 /* refusal.c */
 /* Why this node does not serve @method now, or not with this certificate. SR_API_NONE: it does. */
 enum sr_api_error api_check_admission(struct sr_api *api, const struct sr_call *call,
-                                  const struct api_method *method,
-                                  const ProtobufCMessage *message);
+                                      const struct api_method *method,
+                                      const ProtobufCMessage *message);
 /* Why the user of @call may not call @method, as far as this node knows. */
 enum sr_api_error api_authorize(struct sr_api *api, const struct sr_call *call,
-                                         const struct api_method *method,
-                                         const ProtobufCMessage *message);
+                                const struct api_method *method, const ProtobufCMessage *message);
 /* Why the client of a running GUARDED call may no longer make it. */
 enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call);
 

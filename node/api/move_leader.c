@@ -27,8 +27,7 @@ static void reply_empty(struct sr_api *api, struct sr_call *call)
     sr_call_reply(call, api_reply_buffer(api));
 }
 
-void api_move_leader(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message)
+void api_move_leader(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const struct sr_api_env *env = api->env;
     uint64_t target = ((const Etcdserverpb__MoveLeaderRequest *)message)->targetid;

@@ -14,7 +14,7 @@ struct observer {
     struct api_subrequest subrequest;
     struct sr_buf prefix;
     struct sr_buf unsent; /* an answer that the client does not take yet */
-    bool is_stream;         /* Observe */
+    bool is_stream;       /* Observe */
     bool has_leader;      /* it watches his key, or else for any key */
 };
 
@@ -120,7 +120,7 @@ static void close_observer(struct api_subrequest *subrequest)
 }
 
 static void start_observer(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message,
-                  bool is_stream)
+                           bool is_stream)
 {
     struct observer *observer = sr_zalloc(sizeof(*observer));
     api_queue_prefix(&observer->prefix, ((V3electionpb__LeaderRequest *)message)->name);

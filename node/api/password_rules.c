@@ -110,7 +110,7 @@ static bool is_common(const char *user, const char *password)
 }
 
 bool sr_password_validate(const Strongroom__LoginPolicy *rules, const char *user,
-                         const char *password, char text[SR_PASSWORD_TEXT_MAX])
+                          const char *password, char text[SR_PASSWORD_TEXT_MAX])
 {
     if (strlen(password) > SR_PASSWORD_BYTES_MAX) {
         (void)snprintf(text, SR_PASSWORD_TEXT_MAX,

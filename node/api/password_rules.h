@@ -17,6 +17,6 @@ Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config);
 
 /* Whether @user may have @password. If not, @text says what is wrong with it, for people. */
 bool sr_password_validate(const Strongroom__LoginPolicy *rules, const char *user,
-                         const char *password, char text[SR_PASSWORD_TEXT_MAX]);
+                          const char *password, char text[SR_PASSWORD_TEXT_MAX]);
 
 #endif

@@ -96,7 +96,7 @@ static bool check_bcrypt(const char *password, const char *hash)
     struct crypt_data *data = sr_zalloc(sizeof(*data));
     const char *found = crypt_r(password, hash, data);
     bool matches = found != NULL && strlen(found) == strlen(hash) &&
-                CRYPTO_memcmp(found, hash, strlen(hash)) == 0;
+                   CRYPTO_memcmp(found, hash, strlen(hash)) == 0;
     sr_secret_wipe(data, sizeof(*data));
     sr_free(data);
     return matches;
@@ -109,7 +109,7 @@ static bool check_password(const struct sr_passwords *passwords, const struct ta
     }
     bool is_known = is_argon2(task->hash);
     bool matches = argon2id_verify(is_known ? task->hash : passwords->dummy_hash, task->password,
-                                task->password_size) == ARGON2_OK;
+                                   task->password_size) == ARGON2_OK;
     return is_known && matches;
 }
 
@@ -129,7 +129,8 @@ static void run_task(const struct sr_passwords *passwords, const struct task *ta
     result->sequence = task->call.sequence;
     result->is_local = true;
     if (task->is_check) {
-        result->error = check_password(passwords, task) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
+        result->error =
+            check_password(passwords, task) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
     } else {
         char hash[ENCODED_MAX];
         hash_password(task->password, task->password_size, task->call.salt, hash);
@@ -215,11 +216,12 @@ static bool has_space(struct sr_passwords *passwords, const char *actor)
     for (struct sr_list *at = passwords->waiting.next; at != &passwords->waiting; at = at->next) {
         actor_count += strcmp(sr_container(at, struct task, all)->actor, actor) == 0;
     }
-    return passwords->waiting_count < SR_PASSWORDS_WAITING_MAX && actor_count < WAITING_PER_ACTOR_MAX;
+    return passwords->waiting_count < SR_PASSWORDS_WAITING_MAX &&
+           actor_count < WAITING_PER_ACTOR_MAX;
 }
 
 static bool add_task(struct sr_passwords *passwords, const struct sr_password_call *call,
-                    const char *password, const char *hash)
+                     const char *password, const char *hash)
 {
     struct task *task = sr_zalloc(sizeof(*task));
     sr_list_init(&task->all);

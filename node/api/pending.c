@@ -57,8 +57,7 @@ void api_pending_restart(struct sr_api *api, struct api_pending *pending)
 /* Any slot that is in use. NULL: there is none. */
 static struct api_pending *any_pending(struct sr_api *api)
 {
-    struct sr_list *list =
-        sr_list_is_empty(&api->waiting) ? &api->reading : &api->waiting;
+    struct sr_list *list = sr_list_is_empty(&api->waiting) ? &api->reading : &api->waiting;
     return sr_list_is_empty(list) ? NULL : sr_container(list->next, struct api_pending, age);
 }
 
@@ -90,14 +89,13 @@ static bool add_block(struct sr_api *api)
 }
 
 struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
-                                            enum api_pending_kind kind)
+                                    enum api_pending_kind kind)
 {
     sr_check(call->state == NULL);
     if (sr_list_is_empty(&api->unused) && !add_block(api)) {
         return NULL;
     }
-    struct api_pending *pending =
-        sr_container(api->unused.next, struct api_pending, age);
+    struct api_pending *pending = sr_container(api->unused.next, struct api_pending, age);
     sr_list_remove(&pending->age);
     sr_list_append(&api->waiting, &pending->age);
     pending->sequence += SLOT_MASK + 1;
@@ -105,8 +103,8 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     pending->kind = kind;
     pending->resume = NULL;
     pending->has_result = kind == API_PENDING_MOVE_LEADER; /* a tick ends it */
-    pending->expires_ns = sr_clock_monotonic_ns() +
-                          (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
+    pending->expires_ns =
+        sr_clock_monotonic_ns() + (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
     call->state = pending;
     return pending;
 }
@@ -138,8 +136,7 @@ void api_pending_drop(struct sr_api *api, struct api_pending *pending)
     sr_list_append(&api->unused, &pending->age);
 }
 
-void api_pending_copy_range(struct api_pending *pending,
-                                const Etcdserverpb__RangeRequest *request)
+void api_pending_copy_range(struct api_pending *pending, const Etcdserverpb__RangeRequest *request)
 {
     sr_check(pending->keys == NULL);
     size_t key_size = request->key.len;
@@ -173,8 +170,7 @@ void api_pending_read(struct sr_api *api, struct api_pending *pending)
     }
 }
 
-void api_pending_fail(struct sr_api *api, struct api_pending *pending,
-                          enum sr_api_error error)
+void api_pending_fail(struct sr_api *api, struct api_pending *pending, enum sr_api_error error)
 {
     struct sr_call *call = pending->call;
     api_pending_drop(api, pending);
@@ -188,20 +184,18 @@ void api_pending_fail(struct sr_api *api, struct api_pending *pending,
 void api_pending_expire(struct sr_api *api, uint64_t now_ns)
 {
     while (!sr_list_is_empty(&api->waiting)) {
-        struct api_pending *oldest =
-            sr_container(api->waiting.next, struct api_pending, age);
+        struct api_pending *oldest = sr_container(api->waiting.next, struct api_pending, age);
         if (oldest->expires_ns > now_ns) {
             return;
         }
         api_pending_fail(api, oldest,
-                             oldest->kind == API_PENDING_MOVE_LEADER    ? SR_API_TRANSFER_TIMED_OUT
-                             : oldest->kind == API_PENDING_PROBE ? SR_API_MEMBER_UNREACHABLE
-                                                             : SR_API_TIMED_OUT);
+                         oldest->kind == API_PENDING_MOVE_LEADER ? SR_API_TRANSFER_TIMED_OUT
+                         : oldest->kind == API_PENDING_PROBE     ? SR_API_MEMBER_UNREACHABLE
+                                                                 : SR_API_TIMED_OUT);
     }
 }
 
-void api_pending_resume(struct sr_api *api, struct api_pending *pending,
-                           struct sr_result *result)
+void api_pending_resume(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     struct sr_call *call = pending->call;
     api_resume_fn resume = pending->resume;
@@ -220,7 +214,6 @@ void api_pending_fail_all(struct sr_api *api, enum sr_api_error error)
 {
     struct api_pending *pending = NULL;
     while ((pending = any_pending(api)) != NULL) {
-        api_pending_fail(api, pending,
-                             is_proposed(pending) ? SR_API_OUTCOME_UNKNOWN : error);
+        api_pending_fail(api, pending, is_proposed(pending) ? SR_API_OUTCOME_UNKNOWN : error);
     }
 }

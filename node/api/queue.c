@@ -45,7 +45,7 @@ void api_queue_prefix(struct sr_buf *prefix, ProtobufCBinaryData name)
 }
 
 Etcdserverpb__RangeRequest api_queue_range(const struct sr_buf *prefix, struct sr_buf *end,
-                                               Etcdserverpb__RangeRequest__SortOrder order)
+                                           Etcdserverpb__RangeRequest__SortOrder order)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     sr_buf_clear(end);
@@ -77,8 +77,8 @@ static void require(struct api_conditional_txn *conditional, ProtobufCBinaryData
     }
 }
 
-void api_conditional_txn_init(struct api_conditional_txn *conditional, ProtobufCBinaryData key, int64_t revision,
-                   Etcdserverpb__RequestOp *then)
+void api_conditional_txn_init(struct api_conditional_txn *conditional, ProtobufCBinaryData key,
+                              int64_t revision, Etcdserverpb__RequestOp *then)
 {
     etcdserverpb__txn_request__init(&conditional->txn);
     require(conditional, key, CREATED, revision);
@@ -89,7 +89,7 @@ void api_conditional_txn_init(struct api_conditional_txn *conditional, ProtobufC
 }
 
 void api_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
-                         ProtobufCBinaryData range_end, int64_t revision, api_subrequest_step *step)
+                     ProtobufCBinaryData range_end, int64_t revision, api_subrequest_step *step)
 {
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
@@ -121,7 +121,8 @@ static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
     api_conditional_txn_init(&conditional, request.key, waiter->revision, &op);
     require(&conditional, request.key, MODIFIED, waiter->mod_revision);
     if (!waiter->is_new && waiter->predecessor.size > 0) {
-        require(&conditional, api_binary_data(&waiter->predecessor), CREATED, waiter->predecessor_revision);
+        require(&conditional, api_binary_data(&waiter->predecessor), CREATED,
+                waiter->predecessor_revision);
     }
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -160,7 +161,8 @@ static void on_released(struct api_subrequest *subrequest)
     }
     const Etcdserverpb__RangeResponse *current =
         response->succeeded ? NULL : response->responses[0]->response_range;
-    if (current != NULL && current->n_kvs == 1 && current->kvs[0]->create_revision == waiter->revision) {
+    if (current != NULL && current->n_kvs == 1 &&
+        current->kvs[0]->create_revision == waiter->revision) {
         /* Only the client knows whether it still wants the release. */
         api_subrequest_fail_api(subrequest, SR_API_LOCK_KEY_CHANGED);
     } else {
@@ -197,8 +199,7 @@ void api_queue_release(struct api_subrequest *subrequest)
 
 static void find_predecessor(struct api_subrequest *subrequest);
 
-void api_queue_read_watch(struct api_subrequest *subrequest,
-                              const struct api_watch_reader *reader)
+void api_queue_read_watch(struct api_subrequest *subrequest, const struct api_watch_reader *reader)
 {
     bool is_done = false;
     while (!is_done && (reader->is_ready == NULL || reader->is_ready(subrequest))) {
@@ -223,7 +224,8 @@ void api_queue_read_watch(struct api_subrequest *subrequest,
     }
 }
 
-static bool has_delete(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message)
+static bool has_delete(struct api_subrequest *subrequest,
+                       const Etcdserverpb__WatchResponse *message)
 {
     (void)subrequest;
     for (size_t i = 0; i < message->n_events; i++) {
@@ -237,7 +239,7 @@ static bool has_delete(struct api_subrequest *subrequest, const Etcdserverpb__Wa
 static void on_watch_response(struct api_subrequest *subrequest)
 {
     static const struct api_watch_reader reader = {.on_events = has_delete,
-                                                       .then = find_predecessor};
+                                                   .then = find_predecessor};
     api_queue_read_watch(subrequest, &reader);
 }
 
@@ -260,7 +262,7 @@ static void on_predecessor_read(struct api_subrequest *subrequest)
         sr_buf_append(&waiter->predecessor, predecessor->key.data, predecessor->key.len);
         waiter->predecessor_revision = predecessor->create_revision;
         api_queue_watch(subrequest, predecessor->key, (ProtobufCBinaryData){0},
-                            response->header->revision + 1, on_watch_response);
+                        response->header->revision + 1, on_watch_response);
     }
     free_message(response);
 }
@@ -292,8 +294,8 @@ static void on_enqueued(struct api_subrequest *subrequest)
     waiter->is_new = response->succeeded;
     waiter->mod_revision = response->header->revision;
     waiter->revision = response->succeeded
-                          ? waiter->mod_revision
-                          : response->responses[0]->response_range->kvs[0]->create_revision;
+                           ? waiter->mod_revision
+                           : response->responses[0]->response_range->kvs[0]->create_revision;
     free_message(response);
     subrequest->run_to_completion = false;
     if (subrequest->has_client) {
@@ -356,7 +358,8 @@ static void start(struct api_subrequest *subrequest)
         return;
     }
     request.ttl = LEASE_SECONDS;
-    api_subrequest_send(subrequest, "/etcdserverpb.Lease/LeaseGrant", &request.base, on_lease_granted);
+    api_subrequest_send(subrequest, "/etcdserverpb.Lease/LeaseGrant", &request.base,
+                        on_lease_granted);
 }
 
 void api_queue_close(struct api_subrequest *subrequest)
@@ -368,8 +371,7 @@ void api_queue_close(struct api_subrequest *subrequest)
     sr_buf_close(&waiter->predecessor);
 }
 
-void api_queue_enter(struct sr_api *api, struct api_waiter *waiter,
-                         struct sr_call *call)
+void api_queue_enter(struct sr_api *api, struct api_waiter *waiter, struct sr_call *call)
 {
     waiter->subrequest.on_client_gone = on_client_gone;
     if (waiter->subrequest.close == NULL) {

@@ -46,8 +46,7 @@ static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *requ
                                 : SR_API_NONE;
 }
 
-void api_range_stream(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_range_stream(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
     enum sr_api_error error = validate_request(request);

@@ -9,8 +9,8 @@
  * weighed in the same way before it is proposed. On a node with little memory, so is a range
  * delete.
  *
- * Time is bounded: a turn ends after POLL_BUDGET_NS, so that the loop gets back to its connections. Reads
- * that just became ready get the first half of it, and long reads the rest.
+ * Time is bounded: a turn ends after POLL_BUDGET_NS, so that the loop gets back to its connections.
+ * Reads that just became ready get the first half of it, and long reads the rest.
  *
  * Memory is bounded, since long reads keep what they have read: only SR_LONG_READS_MAX of them go
  * on at a time. A further one forgets what it has, and starts again when another one ends. So does
@@ -107,8 +107,7 @@ void api_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message
     }
 }
 
-void api_delete_range(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_delete_range(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__DeleteRangeRequest *request = (Etcdserverpb__DeleteRangeRequest *)message;
     enum sr_api_error error = sr_validate_delete_range(request);
@@ -129,7 +128,7 @@ void api_delete_range(struct sr_api *api, struct sr_call *call,
 }
 
 void api_read_on_result(struct sr_api *api, struct api_pending *pending,
-                           const struct sr_result *result)
+                        const struct sr_result *result)
 {
     if (pending->kind == API_PENDING_KEEPALIVE) {
         api_keepalive_on_result(api, pending, result);
@@ -142,7 +141,8 @@ void api_read_on_result(struct sr_api *api, struct api_pending *pending,
     } else if (pending->kind == API_PENDING_RANGE_STREAM) {
         api_range_stream_start(api, pending);
     } else {
-        pending->remaining_ms = result->lease_count > 0 ? result->leases[0].left_ms : SR_LEASE_UNKNOWN;
+        pending->remaining_ms =
+            result->lease_count > 0 ? result->leases[0].left_ms : SR_LEASE_UNKNOWN;
         api_pending_read(api, pending);
     }
 }
@@ -203,8 +203,7 @@ static void reply_read(struct sr_api *api, struct api_pending *pending, uint64_t
 
 /* Whether the user may still read this. The node has caught up since it asked first. What is only
  * weighed is a command, and is checked when it is applied. */
-static enum sr_api_error reauthorize_read(struct sr_api *api,
-                                      const struct api_pending *pending)
+static enum sr_api_error reauthorize_read(struct sr_api *api, const struct api_pending *pending)
 {
     return pending->kind == API_PENDING_RANGE
                ? api_permits_request(api, pending->call, &pending->request.base)
@@ -259,16 +258,15 @@ static void stall_read(struct sr_api *api, struct api_pending *pending)
 }
 
 /* Whether the user may know the keys of the lease that was read. */
-static enum sr_api_error check_lease(struct sr_api *api,
-                                     const struct api_pending *pending)
+static enum sr_api_error check_lease(struct sr_api *api, const struct api_pending *pending)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = SR_API_NONE;
     if (pending->kind == API_PENDING_LEASE && pending->with_keys) {
         error = api_identify(api, pending->call, &caller);
     }
-    bool needs_check = pending->kind == API_PENDING_LEASE && pending->with_keys && error == SR_API_NONE &&
-                   sr_access_auth_state(api->access)->enabled;
+    bool needs_check = pending->kind == API_PENDING_LEASE && pending->with_keys &&
+                       error == SR_API_NONE && sr_access_auth_state(api->access)->enabled;
     return needs_check && !sr_lease_read_permitted(pending->lease_read, api->access, caller.user)
                ? SR_API_PERMISSION_DENIED
                : error;

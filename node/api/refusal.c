@@ -32,12 +32,12 @@ static bool is_admin_only(const struct api_method *method, const ProtobufCMessag
 {
     return (method->flags & ADMIN_ONLY) != 0 &&
            (method->handle != api_alarm || ((const Etcdserverpb__AlarmRequest *)message)->action !=
-                                                ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET);
+                                               ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET);
 }
 
 /* Whether @method is for administrators only, at this moment. */
 static bool requires_admin(struct sr_api *api, const struct api_method *method,
-                                  const ProtobufCMessage *message)
+                           const ProtobufCMessage *message)
 {
     if (method->handle == api_compact) { /* otherwise authorize_compaction decides */
         return !sr_access_auth_state(api->access)->enabled;
@@ -77,8 +77,7 @@ static enum sr_api_error authorize_compaction(struct sr_api *api, const struct s
 
 /* Administrators have been checked before. */
 enum sr_api_error api_authorize(struct sr_api *api, const struct sr_call *call,
-                                         const struct api_method *method,
-                                         const ProtobufCMessage *message)
+                                const struct api_method *method, const ProtobufCMessage *message)
 {
     if ((method->flags & OPEN) != 0) {
         return SR_API_NONE;
@@ -90,19 +89,18 @@ enum sr_api_error api_authorize(struct sr_api *api, const struct sr_call *call,
         return authorize_admin(api, call);
     }
     return (method->flags & ROOT) != 0 ? api_permits_root(api, call)
-                                      : api_permits_request(api, call, message);
+                                       : api_permits_request(api, call, message);
 }
 
 enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call)
 {
     api_access_refresh(api);
-    return api_is_administrator(api, call) ? authorize_admin(api, call)
-                                                   : SR_API_NOT_ADMINISTRATOR;
+    return api_is_administrator(api, call) ? authorize_admin(api, call) : SR_API_NOT_ADMINISTRATOR;
 }
 
 enum sr_api_error api_check_admission(struct sr_api *api, const struct sr_call *call,
-                                  const struct api_method *method,
-                                  const ProtobufCMessage *message)
+                                      const struct api_method *method,
+                                      const ProtobufCMessage *message)
 {
     if (method->handle == api_seal) { /* in whatever state the node is; it checks the caller */
         return SR_API_NONE;
@@ -110,8 +108,7 @@ enum sr_api_error api_check_admission(struct sr_api *api, const struct sr_call *
     if (api->env->sealing != NULL && atomic_load(api->env->sealing)) {
         return SR_API_STOPPED;
     }
-    if (requires_admin(api, method, message) &&
-        !api_is_administrator(api, call)) {
+    if (requires_admin(api, method, message) && !api_is_administrator(api, call)) {
         return SR_API_NOT_ADMINISTRATOR;
     }
     if (call->has_leader && !has_leader(api)) {

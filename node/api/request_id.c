@@ -81,7 +81,7 @@ static uint64_t digest_of(const struct sr_call *call, const Strongroom__Command 
 }
 
 void api_request_set_id(const struct sr_call *call, Strongroom__Command *command,
-                              uint8_t storage[SR_REQUEST_ID_BYTES])
+                        uint8_t storage[SR_REQUEST_ID_BYTES])
 {
     /* Each login makes a new token, for which a replay would create no session. */
     bool is_login = command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&

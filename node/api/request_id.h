@@ -13,7 +13,7 @@
 /* Set request_id and request_digest of @command, unless @call has no ID or is a login. The command
  * points to @storage afterwards. Call this before values are encrypted. */
 void api_request_set_id(const struct sr_call *call, Strongroom__Command *command,
-                              uint8_t storage[SR_REQUEST_ID_BYTES]);
+                        uint8_t storage[SR_REQUEST_ID_BYTES]);
 
 /* Make the salt for a new password of @user: the same for each retry of @call, and random if it
  * has no ID. */

@@ -46,7 +46,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     /* The only member has no better way to stop. */
     if (membership->n_members > 1 && sr_cluster_member(membership, self) != NULL) {
         check.rule = sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
-                                    (int)config->cluster.zones_min, check.reason);
+                                       (int)config->cluster.zones_min, check.reason);
     }
     check.should_wait = check.rule == SR_RULE_QUORUM && info.leader != 0 &&
                         sr_restart_lock_holder(membership, self) != NULL;
@@ -55,7 +55,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
 }
 
 void sr_shutdown(const struct sr_config *config, uint64_t self, struct sr_store *store,
-              struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock)
+                 struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock)
 {
     unsigned timeout_ms = 2 * config->peer.election_timeout_ms;
     struct stop_check check = check_stop(config, self, store, consensus);
@@ -73,8 +73,7 @@ void sr_shutdown(const struct sr_config *config, uint64_t self, struct sr_store 
     if (check.rule != SR_RULE_NONE) {
         sr_log(SR_LOG_WARN, "audit", "rule overridden",
                "actor=\"stop\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"",
-               sr_rule_action_name(SR_ACTION_DRAIN), self, sr_rule_name(check.rule),
-               check.reason);
+               sr_rule_action_name(SR_ACTION_DRAIN), self, sr_rule_name(check.rule), check.reason);
     }
     sr_log(SR_LOG_INFO, "node", "draining", "timeout_ms=%u", config->client.drain_timeout_ms);
     bool transferred = sr_consensus_yield(consensus, timeout_ms);
@@ -106,7 +105,8 @@ static bool is_removed(struct sr_store *store, uint64_t self)
     return removed;
 }
 
-void sr_shutdown_record_failure(struct sr_datadir *dir, struct sr_store *store, const struct sr_err *failure)
+void sr_shutdown_record_failure(struct sr_datadir *dir, struct sr_store *store,
+                                const struct sr_err *failure)
 {
     if (failure->status != SR_REMOVED || is_removed(store, dir->member_id)) {
         sr_datadir_record_failure(dir, failure);

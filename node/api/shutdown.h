@@ -18,7 +18,7 @@
  * that writes wait for nothing else. Then it drains its clients, whose open calls go through the
  * new leader. Blocks: never call it in an event loop. */
 void sr_shutdown(const struct sr_config *config, uint64_t self, struct sr_store *store,
-              struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock);
+                 struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock);
 
 /* For a node that starts again in this process, to install a snapshot. It is too far behind to
  * lead, so it only drains its clients. */
@@ -30,6 +30,6 @@ void sr_shutdown_failed(struct sr_rpc *rpc, const struct sr_err *failure);
 /* Note in @dir how the node ended. A removal is noted only if the node's own log says so: other
  * members may be wrong, or lie, and the next start asks them again. */
 void sr_shutdown_record_failure(struct sr_datadir *dir, struct sr_store *store,
-                       const struct sr_err *failure);
+                                const struct sr_err *failure);
 
 #endif

@@ -24,8 +24,7 @@ static char *add_error(struct status_errors *errors)
     return errors->texts[errors->count++];
 }
 
-static void list_errors(const struct sr_api *api, struct status_errors *errors,
-                        bool has_leader)
+static void list_errors(const struct sr_api *api, struct status_errors *errors, bool has_leader)
 {
     Etcdserverpb__AlarmMember alarms[API_ALARMS_MAX];
     size_t count = api_alarms(api, ETCDSERVERPB__ALARM_TYPE__NONE, alarms);

@@ -10,8 +10,8 @@
 /* How long a client that insists on a leader stays without one. etcd: three election timeouts. */
 #define LEADERLESS_NS (UINT64_C(3) * 1000000000)
 
-void api_stream_open(struct sr_api *api, struct api_stream *stream,
-                          struct sr_call *call, const struct api_stream_kind *kind)
+void api_stream_open(struct sr_api *api, struct api_stream *stream, struct sr_call *call,
+                     const struct api_stream_kind *kind)
 {
     sr_check(call->stream == NULL && call->state == NULL);
     *stream = (struct api_stream){.kind = kind, .call = call};
@@ -42,8 +42,7 @@ void api_stream_end(struct sr_api *api, struct api_stream *stream)
     sr_call_end(call);
 }
 
-void api_stream_fail(struct sr_api *api, struct api_stream *stream,
-                         enum sr_api_error error)
+void api_stream_fail(struct sr_api *api, struct api_stream *stream, enum sr_api_error error)
 {
     struct sr_call *call = stream->call;
     api_stream_cancel(api, stream);
@@ -62,8 +61,7 @@ void api_streams_fail_all(struct sr_api *api, enum sr_api_error error)
     }
 }
 
-enum sr_api_error api_stream_leader_error(void *arg, const struct sr_call *call,
-                                              uint64_t now_ns)
+enum sr_api_error api_stream_leader_error(void *arg, const struct sr_call *call, uint64_t now_ns)
 {
     uint64_t since_ns = ((const struct sr_api *)arg)->leaderless_ns;
     return call->has_leader && since_ns != 0 &&

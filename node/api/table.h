@@ -11,7 +11,7 @@
 
 struct sr_hashmap_item {
     struct sr_hashmap_item *next; /* in its bucket */
-    uint64_t hash;           /* set by the caller before sr_hashmap_add */
+    uint64_t hash;                /* set by the caller before sr_hashmap_add */
 };
 
 /* A table of zeros is empty and ready to use. */
@@ -21,11 +21,11 @@ struct sr_hashmap {
     size_t count;
 };
 
-void sr_hashmap_add(struct sr_hashmap *sr_hashmap, struct sr_hashmap_item *item);
-void sr_hashmap_remove(struct sr_hashmap *sr_hashmap, struct sr_hashmap_item *item); /* it must be there */
+void sr_hashmap_add(struct sr_hashmap *map, struct sr_hashmap_item *item);
+void sr_hashmap_remove(struct sr_hashmap *map, struct sr_hashmap_item *item); /* it must be there */
 /* The first item with @hash, and the next one with the same. NULL: there is none. */
-struct sr_hashmap_item *sr_hashmap_first(const struct sr_hashmap *sr_hashmap, uint64_t hash);
+struct sr_hashmap_item *sr_hashmap_first(const struct sr_hashmap *map, uint64_t hash);
 struct sr_hashmap_item *sr_hashmap_next(const struct sr_hashmap_item *item);
-void sr_hashmap_close(struct sr_hashmap *sr_hashmap); /* must be empty */
+void sr_hashmap_close(struct sr_hashmap *map); /* must be empty */
 
 #endif

@@ -11,7 +11,7 @@
 #include "storage/mvcc/audit_table.h"
 
 static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
-                   const struct sr_err *err, const ProtobufCMessage *response)
+                          const struct sr_err *err, const ProtobufCMessage *response)
 {
     if (status == SR_OK) {
         api_reply(api, call, sr_store_revision(api->env->store), response);
@@ -24,8 +24,7 @@ static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
     }
 }
 
-void api_audit_status(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditStatusResponse response = STRONGROOM__V1__AUDIT_STATUS_RESPONSE__INIT;
     struct sr_buf checkpoint = {0};
@@ -52,7 +51,8 @@ void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     struct sr_err err = {0};
     int status = sr_view_open(store, &view, &err);
     if (status == SR_OK) {
-        status = sr_audit_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
+        status =
+            sr_audit_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
     }
     sr_view_close(view);
     if (status == SR_OK && !sr_call_reserve(call, blocks.size)) {
@@ -63,8 +63,7 @@ void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     sr_buf_wipe(&blocks);
 }
 
-void api_audit_apply_policy(struct sr_api *api, struct sr_call *call,
-                         ProtobufCMessage *message)
+void api_audit_apply_policy(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;

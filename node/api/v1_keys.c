@@ -55,8 +55,8 @@ struct rotation {
 static void run_rotation(struct api_worker *worker)
 {
     struct rotation *rotation = sr_container(worker, struct rotation, worker);
-    rotation->status = rotation->env->rotate_key(rotation->env->arg, rotation->kind, rotation->actor,
-                                                 &rotation->err);
+    rotation->status = rotation->env->rotate_key(rotation->env->arg, rotation->kind,
+                                                 rotation->actor, &rotation->err);
 }
 
 static void poll_rotation(struct sr_api *api, struct api_stream *stream)

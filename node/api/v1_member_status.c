@@ -139,8 +139,7 @@ static Strongroom__V1__Scrub scrub_of(const struct sr_store *store)
     return scrub;
 }
 
-void api_member_status(struct sr_api *api, struct sr_call *call,
-                           ProtobufCMessage *message)
+void api_member_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     const struct sr_api_env *env = api->env;

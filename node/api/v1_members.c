@@ -36,7 +36,7 @@ static void reply_member(struct sr_api *api, struct sr_call *call, uint64_t memb
 }
 
 static const Strongroom__MemberInfo *find_by_name(const Strongroom__Membership *membership,
-                                                    const char *name)
+                                                  const char *name)
 {
     for (size_t i = 0; *name != 0 && i < membership->n_members; i++) {
         if (strcmp(membership->members[i]->name, name) == 0) {
@@ -49,8 +49,8 @@ static const Strongroom__MemberInfo *find_by_name(const Strongroom__Membership *
 /* The member @id, or if that is 0, the one called @name. NULL: the call has been answered, or will
  * run again. */
 static const Strongroom__MemberInfo *find_member(struct sr_api *api, struct sr_call *call,
-                                                   const Strongroom__Membership *membership,
-                                                   uint64_t id, const char *name)
+                                                 const Strongroom__Membership *membership,
+                                                 uint64_t id, const char *name)
 {
     const Strongroom__MemberInfo *found =
         id != 0 ? api_membership_find(membership, id) : find_by_name(membership, name);
@@ -105,14 +105,13 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
     if (!is_complete(&member)) {
         sr_call_fail_api(call, SR_API_MEMBER_INVALID);
     } else if (request->learner || api_change_validate(api, call, membership, SR_ACTION_ADD,
-                                                        member.id, member.zone, request->force)) {
+                                                       member.id, member.zone, request->force)) {
         api_change(api, call, membership, &change,
-                       &(struct api_change){.finish = reply_added, .member = member.id});
+                   &(struct api_change){.finish = reply_added, .member = member.id});
     }
 }
 
-void api_v1_member_add(struct sr_api *api, struct sr_call *call,
-                           ProtobufCMessage *message)
+void api_v1_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL) {
@@ -131,8 +130,7 @@ static void reply_removed(struct sr_api *api, struct sr_call *call, uint64_t mem
     reply_member(api, call, member, &response.base, &response.member);
 }
 
-void api_v1_member_remove(struct sr_api *api, struct sr_call *call,
-                              ProtobufCMessage *message)
+void api_v1_member_remove(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__MemberRemoveRequest *request =
         (const Strongroom__V1__MemberRemoveRequest *)message;
@@ -140,16 +138,16 @@ void api_v1_member_remove(struct sr_api *api, struct sr_call *call,
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL && api_change_validate(api, call, membership, SR_ACTION_REMOVE, member->id,
-                                               "", request->force)) {
+                                              "", request->force)) {
         Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
         change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
         change.remove = member->id;
         change.forced = request->force;
         api_change(api, call, membership, &change,
-                       &(struct api_change){.finish = reply_removed,
-                                                .member = member->id,
-                                                .waits_for_role = true,
-                                                .role = SR_ROLE_NONE});
+                   &(struct api_change){.finish = reply_removed,
+                                        .member = member->id,
+                                        .waits_for_role = true,
+                                        .role = SR_ROLE_NONE});
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
@@ -164,8 +162,7 @@ static void reply_updated(struct sr_api *api, struct sr_call *call, uint64_t mem
     reply_member(api, call, member, &response.base, &response.member);
 }
 
-void api_v1_member_update(struct sr_api *api, struct sr_call *call,
-                              ProtobufCMessage *message)
+void api_v1_member_update(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__MemberUpdateRequest *request =
         (const Strongroom__V1__MemberUpdateRequest *)message;
@@ -173,7 +170,7 @@ void api_v1_member_update(struct sr_api *api, struct sr_call *call,
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL && api_address_check(api, call, membership, member->id,
-                                                request->peer_address, request->force)) {
+                                            request->peer_address, request->force)) {
         Strongroom__MemberAddress to = STRONGROOM__MEMBER_ADDRESS__INIT;
         to.id = member->id;
         to.peer_address = request->peer_address;
@@ -182,7 +179,7 @@ void api_v1_member_update(struct sr_api *api, struct sr_call *call,
         change.update = &to;
         change.forced = request->force;
         api_change(api, call, membership, &change,
-                       &(struct api_change){.finish = reply_updated, .member = member->id});
+                   &(struct api_change){.finish = reply_updated, .member = member->id});
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
@@ -197,8 +194,7 @@ static void reply_promoted(struct sr_api *api, struct sr_call *call, uint64_t me
     reply_member(api, call, member, &response.base, &response.member);
 }
 
-void api_v1_member_promote(struct sr_api *api, struct sr_call *call,
-                               ProtobufCMessage *message)
+void api_v1_member_promote(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__MemberPromoteRequest *request =
         (const Strongroom__V1__MemberPromoteRequest *)message;
@@ -210,16 +206,16 @@ void api_v1_member_promote(struct sr_api *api, struct sr_call *call,
     if (error != SR_API_NONE) {
         api_reject_after_catch_up(api, call, error);
     } else if (member != NULL && api_change_validate(api, call, membership, SR_ACTION_PROMOTE,
-                                                      member->id, "", request->force)) {
+                                                     member->id, "", request->force)) {
         Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
         change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE;
         change.promote = member->id;
         change.forced = request->force;
         api_change(api, call, membership, &change,
-                       &(struct api_change){.finish = reply_promoted,
-                                                .member = member->id,
-                                                .waits_for_role = true,
-                                                .role = SR_ROLE_VOTER});
+                   &(struct api_change){.finish = reply_promoted,
+                                        .member = member->id,
+                                        .waits_for_role = true,
+                                        .role = SR_ROLE_VOTER});
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }

@@ -8,8 +8,7 @@
 #include "node/api/internal.h"
 #include "proto/node.pb-c.h"
 
-void api_tls_status(struct sr_api *api, struct sr_call *call,
-                        ProtobufCMessage *message);
+void api_tls_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 void api_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 void api_reload(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 

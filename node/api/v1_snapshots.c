@@ -53,8 +53,7 @@ static void fill_target(const struct sr_api *api, const Strongroom__BackupCatalo
     }
 }
 
-void api_backup_status(struct sr_api *api, struct sr_call *call,
-                            ProtobufCMessage *message)
+void api_backup_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     Strongroom__V1__BackupStatusResponse response = STRONGROOM__V1__BACKUP_STATUS_RESPONSE__INIT;
@@ -83,8 +82,7 @@ void api_backup_status(struct sr_api *api, struct sr_call *call,
     strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
-void api_backup_create(struct sr_api *api, struct sr_call *call,
-                          ProtobufCMessage *message)
+void api_backup_create(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     const struct sr_api_env *env = api->env;
@@ -138,8 +136,7 @@ static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char
     return false;
 }
 
-void api_backup_remove_target(struct sr_api *api, struct sr_call *call,
-                             ProtobufCMessage *message)
+void api_backup_remove_target(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__BackupRemoveTargetRequest *request =
         (const Strongroom__V1__BackupRemoveTargetRequest *)message;

@@ -140,7 +140,7 @@ static bool send_progress(struct api_watches *watches, struct watch_stream *stre
 }
 
 static bool handle_request(struct api_watches *watches, struct watch_stream *stream,
-                         const Etcdserverpb__WatchRequest *request)
+                           const Etcdserverpb__WatchRequest *request)
 {
     struct sr_consensus_info info;
     sr_consensus_info(watches->api->env->consensus, &info);
@@ -167,8 +167,7 @@ static struct watch_stream *stream_of(struct api_stream *stream)
     return sr_container(stream, struct watch_stream, stream);
 }
 
-static bool on_message(struct sr_api *api, struct api_stream *stream,
-                       ProtobufCMessage *message)
+static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCMessage *message)
 {
     struct watch_stream *watch = stream_of(stream);
     watch->has_deferred =
@@ -253,8 +252,7 @@ static void on_free(struct sr_api *api, struct api_stream *stream)
 {
     struct watch_stream *watch = stream_of(stream);
     while (!sr_list_is_empty(&watch->watchers)) {
-        watcher_free(api->watches,
-                     sr_container(watch->watchers.next, struct watcher, stream_link));
+        watcher_free(api->watches, sr_container(watch->watchers.next, struct watcher, stream_link));
     }
     sr_list_remove(&watch->all);
     sr_list_remove(&watch->blocked);

@@ -31,7 +31,7 @@ static void format_rejection(enum sr_api_error error, char out[WATCH_REJECTION_M
 
 /* The node has caught up: the client's request comes again, and now a refusal counts. */
 static void resume_request(struct sr_api *api, struct sr_call *call, uint64_t tag,
-                      struct sr_result *result)
+                           struct sr_result *result)
 {
 
     struct api_stream *stream = call->stream;
@@ -85,10 +85,8 @@ static const char *describe_watcher(struct sr_api *api, const struct sr_call *ca
                                     const struct sr_interval *interval, int64_t start_revision)
 {
     const char *user = api_audit_describe(api, call, NULL);
-    sr_audit_keys_add(&api->audit->description.keys, SR_AUDIT_READ, interval->begin,
-                      interval->end);
-    sr_audit_detail(&api->audit->description, "start_revision", "%lld",
-                    (long long)start_revision);
+    sr_audit_keys_add(&api->audit->description.keys, SR_AUDIT_READ, interval->begin, interval->end);
+    sr_audit_detail(&api->audit->description, "start_revision", "%lld", (long long)start_revision);
     return user;
 }
 
@@ -108,13 +106,13 @@ static enum watch_permission record_watcher(struct sr_api *api, struct sr_call *
 }
 
 enum watch_permission watch_authorize(struct api_watches *watches, struct watch_stream *stream,
-                                const struct sr_interval *interval, int64_t start_revision,
-                                const char **ret_reason)
+                                      const struct sr_interval *interval, int64_t start_revision,
+                                      const char **ret_reason)
 {
     struct sr_api *api = watches->api;
     api_access_refresh(api);
-    enum sr_api_error error = api_permits(api, stream->stream.call, SR_RIGHT_READ,
-                                              interval->begin, interval->end);
+    enum sr_api_error error =
+        api_permits(api, stream->stream.call, SR_RIGHT_READ, interval->begin, interval->end);
     if (error == SR_API_AUTH_PENDING || (error == SR_API_INVALID_TOKEN && stream->was_admitted)) {
         stream->denied = error;
         return WATCH_DEFERRED;
@@ -136,9 +134,8 @@ enum watch_permission watch_authorize(struct api_watches *watches, struct watch_
         return record_watcher(api, call, interval, start_revision, ret_reason);
     }
     if (error != SR_API_NONE && api_audit_is_on(api)) {
-        api_audit_rejected(api, call,
-                              describe_watcher(api, call, interval, start_revision),
-                              sr_audit_outcome(error));
+        api_audit_rejected(api, call, describe_watcher(api, call, interval, start_revision),
+                           sr_audit_outcome(error));
     }
     if (error != SR_API_NONE) {
         format_rejection(error, watches->rejection);
@@ -178,7 +175,7 @@ static void check_stream(struct api_watches *watches, struct watch_stream *strea
         next = at->next;
         if (watcher->state == WATCHER_ABORTED ||
             (auth_error == SR_API_NONE && sr_access_permits(api->access, caller.user, SR_RIGHT_READ,
-                                                        interval.begin, interval.end))) {
+                                                            interval.begin, interval.end))) {
             continue;
         }
         enum sr_api_error error = auth_error != SR_API_NONE ? auth_error : SR_API_PERMISSION_DENIED;

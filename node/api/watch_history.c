@@ -24,8 +24,8 @@ struct batch {
     struct watcher *watcher;
     int64_t view_revision; /* the revision of the view */
     struct sr_buf body;
-    int64_t revision;          /* of the last event in the body; 0: it is empty */
-    size_t complete_bytes;              /* so many bytes of the body are whole revisions ... */
+    int64_t revision;                /* of the last event in the body; 0: it is empty */
+    size_t complete_bytes;           /* so many bytes of the body are whole revisions ... */
     struct sr_event_position resume; /* ... and the watcher goes on here when it has had them */
     size_t events;
 };
@@ -51,7 +51,8 @@ static bool send_events(struct batch *batch, size_t size, bool is_fragment)
 {
     struct sr_buf *message = api_reply_buffer(batch->watches->api);
     sr_buf_append(message, batch->body.data, size);
-    if (!watch_send_events(batch->watches, batch->watcher, batch->view_revision, message, is_fragment)) {
+    if (!watch_send_events(batch->watches, batch->watcher, batch->view_revision, message,
+                           is_fragment)) {
         return false;
     }
     sr_buf_consume(&batch->body, size);
@@ -61,8 +62,8 @@ static bool send_events(struct batch *batch, size_t size, bool is_fragment)
 }
 
 /* Pack the current event of @iter. SR_LIMIT: the client does not take what came before it. */
-static int add_event(struct batch *batch, struct sr_event_iter *iter, struct sr_event_position before,
-                     struct sr_err *err)
+static int add_event(struct batch *batch, struct sr_event_iter *iter,
+                     struct sr_event_position before, struct sr_err *err)
 {
     struct watcher *watcher = batch->watcher;
     size_t size = batch->body.size;
@@ -119,8 +120,8 @@ static void save_partial(struct batch *batch, struct sr_event_position next)
     if (batch->body.size > SR_RESPONSE_BYTES_MAX ||
         batch->body.size > sr_budget(SR_BUDGET_RESPONSES)) {
         watcher_abort(watches, watcher, 0,
-                        "strongroom: one revision has more events than a message can hold: "
-                        "ask for fragments");
+                      "strongroom: one revision has more events than a message can hold: "
+                      "ask for fragments");
         return;
     }
     sr_list_remove(&watcher->link);

@@ -28,9 +28,9 @@ struct watch_stream {
     struct sr_list watchers; /* watcher.stream_link */
     struct sr_list waiting;  /* watcher.turn: those that wait for the client to take messages */
     bool is_full;            /* a message was refused, and there is no room yet */
-    bool has_deferred;        /* a request of the client, which comes again */
+    bool has_deferred;       /* a request of the client, which comes again */
     bool is_half_closed;     /* the client sends no more */
-    bool has_canceled;      /* a watcher, or refused one */
+    bool has_canceled;       /* a watcher, or refused one */
     uint64_t idle_ns;        /* since when nothing can come any more; 0: something can */
     /* It has had some of the events of a revision. Nobody else may send before the rest. */
     const struct watcher *fragmenting;
@@ -48,10 +48,10 @@ struct watch_stream {
 };
 
 enum watcher_state {
-    WATCHER_LIVE,    /* in set.live */
-    WATCHER_UNSYNCED,  /* in watches.behind, or watches.stalled */
-    WATCHER_WAITING, /* in stream.waiting */
-    WATCHER_ABORTED /* cancelled by us: its id is taken until the client cancels, too */
+    WATCHER_LIVE,     /* in set.live */
+    WATCHER_UNSYNCED, /* in watches.behind, or watches.stalled */
+    WATCHER_WAITING,  /* in stream.waiting */
+    WATCHER_ABORTED   /* cancelled by us: its id is taken until the client cancels, too */
 };
 
 struct watcher {
@@ -62,7 +62,7 @@ struct watcher {
     struct watch_set *set;
     int64_t id;
     struct sr_event_position position; /* it has had all events before */
-    uint32_t last_match : 23;   /* watch_live.c, while it delivers a revision */
+    uint32_t last_match : 23;          /* watch_live.c, while it delivers a revision */
     enum watcher_state state : 2;
     bool is_future : 1; /* place is a start revision that the store may not have reached yet */
     bool with_previous : 1;
@@ -106,7 +106,7 @@ struct api_watches {
     /* The reader of those that are live. */
     size_t live_count;
     struct sr_event_position next; /* they have had everything before */
-    bool is_long;              /* the revision at next is too long to be delivered live */
+    bool is_long;                  /* the revision at next is too long to be delivered live */
     struct sr_store_notifier notifier;
     bool notifier_armed; /* it is set, or its mail is on the way */
     bool has_new_events;
@@ -128,8 +128,8 @@ struct api_watches {
 /* ---- watcher.c ---- */
 
 /* The watcher of @stream with this id. NULL: there is none. */
-struct watcher *watcher_find(const struct api_watches *watches,
-                             const struct watch_stream *stream, int64_t id);
+struct watcher *watcher_find(const struct api_watches *watches, const struct watch_stream *stream,
+                             int64_t id);
 /* The id must be free. @published is the revision that the client was told. */
 void watcher_add(struct api_watches *watches, struct watch_stream *stream, int64_t id,
                  const Etcdserverpb__WatchCreateRequest *request,
@@ -144,8 +144,8 @@ void watcher_set_unsynced(struct api_watches *watches, struct watcher *watcher);
 void watcher_set_live(struct api_watches *watches, struct watcher *watcher, int64_t revision);
 /* It cannot have what comes next. Tell the client, and read no more. If the events have been
  * compacted, there is a @compact_revision and no @reason, as in etcd. */
-void watcher_abort(struct api_watches *watches, struct watcher *watcher,
-                     int64_t compact_revision, const char *reason);
+void watcher_abort(struct api_watches *watches, struct watcher *watcher, int64_t compact_revision,
+                   const char *reason);
 
 /* ---- watch.c ---- */
 
@@ -158,8 +158,8 @@ enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_DEFERRED };
 /* Whether the user of @stream may watch @interval. LATER: the request comes again by itself. If
  * REFUSED, *ret_reason is for the client, and valid until the next call. */
 enum watch_permission watch_authorize(struct api_watches *watches, struct watch_stream *stream,
-                                const struct sr_interval *interval, int64_t start_revision,
-                                const char **ret_reason);
+                                      const struct sr_interval *interval, int64_t start_revision,
+                                      const char **ret_reason);
 /* Whether the audit has a new policy, which covers what @stream watches. Then it must end, and its
  * client watches again. */
 bool watch_needs_audit(struct api_watches *watches, struct watch_stream *stream);

@@ -63,7 +63,7 @@ static void on_set(void *arg, struct watch_set *set)
 
 /* Find who wants the current event of @iter, and pack it for them. */
 static int match_event(struct api_watches *watches, struct sr_event_iter *iter,
-                      const struct sr_watch_event *event, struct sr_err *err)
+                       const struct sr_watch_event *event, struct sr_err *err)
 {
     struct search search = {.watches = watches, .event = event};
     watch_index_match(&watches->index, event->key, on_set, &search);
@@ -152,8 +152,8 @@ static void defer_revision(struct api_watches *watches, int64_t revision)
 
 /* Deliver what @iter has, until @deadline_ns. SR_NOT_FOUND: that was all. SR_AGAIN: there is more.
  * Between two turns nothing is kept of a revision, since watchers may go meanwhile. */
-static int read_events(struct api_watches *watches, struct sr_event_iter *iter, uint64_t deadline_ns,
-                     struct sr_err *err)
+static int read_events(struct api_watches *watches, struct sr_event_iter *iter,
+                       uint64_t deadline_ns, struct sr_err *err)
 {
     int64_t revision = watches->next.revision; /* that what was found belongs to */
     size_t work = STEP_EVENTS;

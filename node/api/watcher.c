@@ -66,8 +66,8 @@ void watcher_set_live(struct api_watches *watches, struct watcher *watcher, int6
     enter_live(watches, watcher, revision);
 }
 
-void watcher_abort(struct api_watches *watches, struct watcher *watcher,
-                     int64_t compact_revision, const char *reason)
+void watcher_abort(struct api_watches *watches, struct watcher *watcher, int64_t compact_revision,
+                   const char *reason)
 {
     struct watch_stream *stream = watcher->stream;
     Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
@@ -100,8 +100,8 @@ static uint64_t hash_of(const struct api_watches *watches, const struct watch_st
                       (struct sr_bytes){(const uint8_t *)&name, sizeof(name)});
 }
 
-struct watcher *watcher_find(const struct api_watches *watches,
-                             const struct watch_stream *stream, int64_t id)
+struct watcher *watcher_find(const struct api_watches *watches, const struct watch_stream *stream,
+                             int64_t id)
 {
     struct sr_hashmap_item *item = sr_hashmap_first(&watches->by_id, hash_of(watches, stream, id));
     for (; item != NULL; item = sr_hashmap_next(item)) {

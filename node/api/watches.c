@@ -77,7 +77,8 @@ static void read_with(struct api_watches *watches, struct sr_view *view)
     watches->term = info.term;
     uint64_t started_ns = sr_clock_monotonic_ns();
     watch_live_read(watches, view, started_ns + POLL_BUDGET_NS / 2);
-    while (!sr_list_is_empty(&watches->unsynced) && sr_clock_monotonic_ns() < started_ns + POLL_BUDGET_NS) {
+    while (!sr_list_is_empty(&watches->unsynced) &&
+           sr_clock_monotonic_ns() < started_ns + POLL_BUDGET_NS) {
         watch_history_read(watches, view);
     }
 }

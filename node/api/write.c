@@ -35,20 +35,18 @@ bool api_has_space(const struct sr_api_env *env)
 
 bool api_accepts_puts(const struct sr_api *api)
 {
-    return api_has_space(api->env) &&
-           (sr_store_alarms(api->env->store) & SR_ALARM_NO_PUTS) == 0;
+    return api_has_space(api->env) && (sr_store_alarms(api->env->store) & SR_ALARM_NO_PUTS) == 0;
 }
 
 struct api_pending *api_propose(struct sr_api *api, struct sr_call *call,
-                                        Strongroom__Command *command, enum api_pending_kind kind)
+                                Strongroom__Command *command, enum api_pending_kind kind)
 {
     sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET);
     if (!api_audit_has_space(api, call)) {
         sr_call_fail_api(call, SR_API_NO_SPACE);
         return NULL;
     }
-    struct api_pending *pending =
-        is_apply_lagging(api) ? NULL : api_pending_add(api, call, kind);
+    struct api_pending *pending = is_apply_lagging(api) ? NULL : api_pending_add(api, call, kind);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
         return NULL;
@@ -60,8 +58,7 @@ struct api_pending *api_propose(struct sr_api *api, struct sr_call *call,
     command->actor = api_unconst(call->actor);
     if (api_audit_is_on(api) ||
         (api->env->audit.enabled && api_has_feature_level(api, SR_FEATURE_LEVEL_AUDIT))) {
-        command->client =
-            (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
+        command->client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
     }
     Strongroom__Caller caller;
     if (api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
@@ -99,8 +96,7 @@ struct api_pending *api_propose(struct sr_api *api, struct sr_call *call,
 void api_put(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__PutRequest *request = (Etcdserverpb__PutRequest *)message;
-    enum sr_api_error error =
-        api_accepts_puts(api) ? sr_validate_put(request) : SR_API_NO_SPACE;
+    enum sr_api_error error = api_accepts_puts(api) ? sr_validate_put(request) : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
         return;
@@ -141,7 +137,7 @@ bool api_has_feature_level(const struct sr_api *api, unsigned level)
 }
 
 void api_propose_txn(struct sr_api *api, struct sr_call *call,
-                         const Etcdserverpb__TxnRequest *request)
+                     const Etcdserverpb__TxnRequest *request)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
@@ -152,8 +148,7 @@ void api_propose_txn(struct sr_api *api, struct sr_call *call,
     (void)api_propose(api, call, &command, API_PENDING_WRITE);
 }
 
-void api_write_on_result(struct sr_api *api, struct api_pending *pending,
-                            struct sr_result *result)
+void api_write_on_result(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     if (result->error == SR_API_SUBJECT_KEY_CHANGED) {
         api_retry_encryption(api, pending);

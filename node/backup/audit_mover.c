@@ -181,7 +181,8 @@ static int propose(const struct sr_backup_context *context, const struct move *m
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune moved = STRONGROOM__V1__AUDIT_PRUNE__INIT;
     struct sr_buf mark = {0};
-    int status = sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed, &mark, err);
+    int status =
+        sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed, &mark, err);
     moved.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
     moved.newest_ms = move->newest_ms;
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;

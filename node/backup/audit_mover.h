@@ -28,7 +28,8 @@ struct sr_audit_mover {
     int64_t moved_bytes; /* the log's size before the last move; a flush changes it */
 };
 
-/* Open the targets without connecting to them. SR_INVALID, SR_REJECTED. Close @mover in any case. */
+/* Open the targets without connecting to them. SR_INVALID, SR_REJECTED. Close @mover in any case.
+ */
 int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_context *context,
                         struct sr_err *err);
 /* Move one segment if that is due, and delete expired ones. A failure is logged and retried. */

@@ -39,7 +39,8 @@ static int start_upload(struct upload *upload, struct sr_err *err)
                    SR_OBJECT_MANIFEST, backup->manifest_name);
     struct sr_target_put_options options = {.retain_until_ms = backup->locked_until_ms};
     backup->is_target_error = true;
-    status = sr_target_put_begin(backup->target, backup->archive_name, &options, &upload->handle, err);
+    status =
+        sr_target_put_begin(backup->target, backup->archive_name, &options, &upload->handle, err);
     if (status == SR_OK) {
         status = sr_target_put_write(upload->handle, upload->head.data, upload->head.size, err);
     }
@@ -54,7 +55,7 @@ static int upload_bytes(void *arg, const void *data, size_t size, struct sr_err 
     if (atomic_load(backup->claim_lost) || atomic_load(&backup->context->stopping)) {
         return sr_err_set(err, SR_CLOSED, "%s",
                           atomic_load(backup->claim_lost) ? "the claim is another member's by now"
-                                                    : "the node stops");
+                                                          : "the node stops");
     }
     if (backup->progress_bytes != NULL) {
         atomic_fetch_add_explicit(backup->progress_bytes, size, memory_order_relaxed);
@@ -85,13 +86,14 @@ static int write_archive(struct sr_backup *backup, const struct sr_archive_keys 
     options.audit_since =
         sr_backup_audit_since(backup->catalog, backup->config->name, backup->since);
     int status = sr_archive_write_incremental(context->store, backup->since, 0, &options, sink,
-                                          &backup->info, err);
+                                              &backup->info, err);
     sr_free(markers);
     return status;
 }
 
 static int upload_archive(struct sr_backup *backup, const struct sr_archive_keys *keys,
-                       const struct sr_archive_sink *sink, struct upload *upload, struct sr_err *err)
+                          const struct sr_archive_sink *sink, struct upload *upload,
+                          struct sr_err *err)
 {
     int status = write_archive(backup, keys, sink, err);
     if (status == SR_OK) {
@@ -233,7 +235,7 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
 }
 
 static int upload_manifest(struct sr_backup *backup, const struct sr_archive_digests *digests,
-                        const struct sr_archive_keyring *keyring, struct sr_err *err)
+                           const struct sr_archive_keyring *keyring, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
     const Strongroom__BackupChain *chain =
@@ -263,7 +265,8 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
             has_previous && chain->oldest_sequence > 0 ? chain->oldest_sequence : backup->sequence;
     }
     if (has_previous) {
-        sr_manifest_builder_set_previous(&builder, chain->last_sequence, chain->last_manifest_sha256.data);
+        sr_manifest_builder_set_previous(&builder, chain->last_sequence,
+                                         chain->last_manifest_sha256.data);
     }
     int status = sign(backup, &builder, keyring->secret, &file, err);
     if (status == SR_OK) {
@@ -282,7 +285,7 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
 /* ---- Both ---- */
 
 static int create_backup(struct sr_backup *backup, const struct sr_backup_secret *secret,
-                struct sr_err *err)
+                         struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
     struct sr_archive_keyring keyring = {

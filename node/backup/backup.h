@@ -22,9 +22,9 @@ struct sr_backup {
     const Strongroom__BackupCatalog *catalog; /* the backup catalogue, as of the claim */
     enum sr_archive_kind kind;
     uint64_t sequence;
-    uint64_t prefix_id;     /* the cluster id in its name */
-    int64_t since;      /* changes */
-    atomic_bool *claim_lost;  /* another member has the claim now: stop */
+    uint64_t prefix_id;            /* the cluster id in its name */
+    int64_t since;                 /* changes */
+    atomic_bool *claim_lost;       /* another member has the claim now: stop */
     atomic_ullong *progress_bytes; /* counts the bytes that were sent; may be NULL */
 
     /* The result. */
@@ -42,9 +42,9 @@ struct sr_backup {
 
 /* Make the backup. The result fields must be zero before. After a failure, what was uploaded has
  * been removed, if the target allowed it.
- * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REJECTED and !is_target_error:
- * changes that are needed have been compacted away. SR_CLOSED: the node stops, or the claim is
- * lost. */
+ * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REJECTED and
+ * !is_target_error: changes that are needed have been compacted away. SR_CLOSED: the node stops, or
+ * the claim is lost. */
 int sr_backup_create(struct sr_backup *backup, struct sr_err *err);
 
 /* Remove a backup that must not count, the manifest first. Failures are ignored. */

@@ -22,9 +22,11 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
     sr_random_bytes(&job->token, sizeof(job->token));
     job->token |= 1; /* 0 means nobody */
     int status = sr_target_open(&target, &job->target, err);
-    job->keys = (struct sr_key_uploader){.context = context, .config = config, .target = job->target};
+    job->keys =
+        (struct sr_key_uploader){.context = context, .config = config, .target = job->target};
     if (status == SR_OK) {
-        status = sr_config_open_subject_keys(context->config, config, &job->keys.separate_target, err);
+        status =
+            sr_config_open_subject_keys(context->config, config, &job->keys.separate_target, err);
     }
     if (status != SR_OK) {
         sr_err_prefix(err, "offsite target %s", config->name);
@@ -99,7 +101,7 @@ static bool claim(struct sr_backup_job *job, const Strongroom__BackupClaim *befo
 {
     enum sr_api_error error = propose_claim(job, before);
     if (error == SR_API_BACKUP_CATALOG_FULL) {
-        job_back_off(job, SR_BACKUP_RECORD, sr_api_error_text(error));
+        job_back_off(job, SR_BACKUP_CATALOG, sr_api_error_text(error));
         sr_backup_job_prune(job);
         return false;
     }
@@ -132,7 +134,7 @@ static Strongroom__BackupCatalog *load_catalog(const struct sr_backup_job *job)
 
 /* Our claim in the catalogue, or NULL. Free *ret in any case. */
 static const Strongroom__BackupClaim *held_claim(const struct sr_backup_job *job,
-                                                  Strongroom__BackupCatalog **ret)
+                                                 Strongroom__BackupCatalog **ret)
 {
     *ret = load_catalog(job);
     const Strongroom__BackupClaim *held =
@@ -280,8 +282,8 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
     if (written_ms == 0 || !sr_time_samples_cover(context->samples, since)) {
         /* It was written before this node looked, but not before the last backup. */
         uint64_t incremental_ms = chain_end(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
-        written_ms =
-            incremental_ms > 0 ? incremental_ms : chain_end(catalog, job->config->name, SR_ARCHIVE_FULL);
+        written_ms = incremental_ms > 0 ? incremental_ms
+                                        : chain_end(catalog, job->config->name, SR_ARCHIVE_FULL);
     }
     sr_gauge_set(&job->metrics.lag_revisions, lag > 0 ? lag : 0);
     sr_gauge_set(&job->metrics.lag_ms,

@@ -42,9 +42,9 @@ struct sr_backup_job {
     /* Any thread. */
     struct sr_backup_job_metrics metrics;
     atomic_ullong claim_number; /* our claim, which has to be renewed; 0: none */
-    atomic_bool claim_lost;           /* another member has taken it over */
-    atomic_bool requested;         /* full: make a backup now, due or not */
-    atomic_llong needed_after; /* full: make one unless there is one of a later revision */
+    atomic_bool claim_lost;     /* another member has taken it over */
+    atomic_bool requested;      /* full: make a backup now, due or not */
+    atomic_llong needed_after;  /* full: make one unless there is one of a later revision */
 
     /* Only for the keeper's thread. */
     unsigned long long progress_bytes; /* bytes that the target had moved at the last progress, */
@@ -57,17 +57,17 @@ struct sr_backup_job {
     bool probed;
     atomic_bool compacted; /* incremental: the next changes have been compacted away */
     unsigned consecutive_failures;
-    uint64_t not_before_ns;   /* after a failure */
-    uint64_t due_since_ns;    /* 0: nothing is due */
-    uint64_t last_attempt_ns;    /* changes */
-    uint64_t checked_ns;       /* when we last checked that the backups still exist */
-    uint64_t checked_sequence; /* of the last incremental backup at that time */
-    int64_t checked_revision;  /* likewise */
-    uint64_t missing_sequence; /* the last missing one, while the catalogue cannot say so */
-    uint64_t seen_sequence;   /* full: the newest in the catalogue, */
-    uint64_t seen_ns;         /* and since when this node has known it */
+    uint64_t not_before_ns;       /* after a failure */
+    uint64_t due_since_ns;        /* 0: nothing is due */
+    uint64_t last_attempt_ns;     /* changes */
+    uint64_t checked_ns;          /* when we last checked that the backups still exist */
+    uint64_t checked_sequence;    /* of the last incremental backup at that time */
+    int64_t checked_revision;     /* likewise */
+    uint64_t missing_sequence;    /* the last missing one, while the catalogue cannot say so */
+    uint64_t seen_sequence;       /* full: the newest in the catalogue, */
+    uint64_t seen_ns;             /* and since when this node has known it */
     bool keys_checked;            /* full: we know for which keys the newest one is encrypted */
-    uint64_t stale_keys_sequence;      /* full: up to this sequence they are encrypted for other keys */
+    uint64_t stale_keys_sequence; /* full: up to this sequence they are encrypted for other keys */
 };
 
 /* If nothing of a backup moves for this long, it is left to other members. */

@@ -27,7 +27,7 @@ static bool is_hash(const struct sr_backup *backup, const ProtobufCBinaryData *h
 }
 
 static enum job_outcome outcome_in(const struct sr_backup_job *job, const struct sr_backup *backup,
-                             const Strongroom__BackupCatalog *catalog)
+                                   const Strongroom__BackupCatalog *catalog)
 {
     const char *name = job->config->name;
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);
@@ -93,7 +93,8 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
         memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
         done.keys = bytes_of(keys, sizeof(keys));
     }
-    done.sets_entry_time = job->kind == SR_ARCHIVE_FULL && job_has_feature_level(job, SR_FEATURE_LEVEL_LEASES);
+    done.sets_entry_time =
+        job->kind == SR_ARCHIVE_FULL && job_has_feature_level(job, SR_FEATURE_LEVEL_LEASES);
     for (;;) {
         enum sr_api_error error = job_propose(job, &change);
         if (error == SR_API_NONE || job_outcome_of(job, backup) == JOB_RECORDED) {

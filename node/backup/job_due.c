@@ -25,7 +25,7 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
         return false;
     }
     bool continues = chain != NULL && chain->last_sequence > 0 &&
-                   !(atomic_load(&job->compacted) && newest->revision > chain->until_revision);
+                     !(atomic_load(&job->compacted) && newest->revision > chain->until_revision);
     *ret_since = continues ? chain->until_revision : newest->revision;
     return true;
 }
@@ -34,10 +34,11 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
  * the future. Then a clock was or is wrong. A backup is due, or there would be none until that
  * time. */
 static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__BackupEntry *newest,
-                               uint64_t wall_ms)
+                                   uint64_t wall_ms)
 {
     const struct sr_schedule *schedule = &job->context->schedule;
-    uint64_t interval_ms = sr_schedule_next(schedule, wall_ms) - sr_schedule_last(schedule, wall_ms);
+    uint64_t interval_ms =
+        sr_schedule_next(schedule, wall_ms) - sr_schedule_last(schedule, wall_ms);
     if (newest->sequence != job->seen_sequence) {
         job->seen_sequence = newest->sequence;
         job->seen_ns = job_now_ns(job);
@@ -62,8 +63,10 @@ static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__Backup
     const struct sr_backup_context *context = job->context;
     const char *name = job->config->name;
     const Strongroom__BackupChain *full = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
-    const Strongroom__BackupChain *incremental = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
-    if (!job->keys_checked && context->env.feature_level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
+    const Strongroom__BackupChain *incremental =
+        sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
+    if (!job->keys_checked &&
+        context->env.feature_level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
         job->keys_checked = true;
         job->stale_keys_sequence = has_our_keys(job, full) ? 0 : newest->sequence;
     }
@@ -74,7 +77,8 @@ static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__Backup
 
 /* Whether the newest full backup is missing, or incremental ones after it. In both cases those that
  * follow need a newer full one. */
-static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+static bool is_newest_lost(const struct sr_backup_job *job,
+                           const Strongroom__BackupCatalog *catalog,
                            const Strongroom__BackupEntry *newest)
 {
     const Strongroom__BackupChain *incremental =
@@ -84,7 +88,8 @@ static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__Ba
 }
 
 /* A restore looks for entries of the audit log only behind a full backup that has some. */
-static bool is_audit_missing(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+static bool is_audit_missing(const struct sr_backup_job *job,
+                             const Strongroom__BackupCatalog *catalog)
 {
     return sr_store_audit_span(job->context->store).head.number > 0 &&
            sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_FULL)->audit_until == 0;
@@ -100,8 +105,8 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
            (newest != NULL &&
             (newest->revision <= atomic_load(&job->needed_after) ||
              is_newest_lost(job, catalog, newest) || is_audit_missing(job, catalog) ||
-             !sr_backup_can_decrypt(catalog, newest) || /* a new one is signed with the current key, and
-                                                     * names the others */
+             !sr_backup_can_decrypt(catalog, newest) || /* a new one is signed with the current key,
+                                                         * and names the others */
              are_keys_changed(job, catalog, newest))) ||
            sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->started_ms, wall_ms);
 }

@@ -39,7 +39,7 @@ void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCata
  * SR_REJECTED: it has to go to a place that not all members support. SR_AGAIN: the record was not
  * changed. Any other status comes from the target. */
 int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
-               const Strongroom__BackupClaim *claim, struct sr_err *err);
+                      const Strongroom__BackupClaim *claim, struct sr_err *err);
 
 /* End @claim without a backup, because of @err from the target. */
 void job_fail(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
@@ -62,9 +62,10 @@ bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *cata
 
 /* What the catalogue on this node says about a backup. */
 enum job_outcome {
-    JOB_NOT_RECORDED, /* no backup with its sequence or a later one was completed */
-    JOB_RECORDED,     /* the backup is in it */
-    JOB_OUTCOME_UNKNOWN /* later backups are in it, and do not show whether this one was completed before */
+    JOB_NOT_RECORDED,   /* no backup with its sequence or a later one was completed */
+    JOB_RECORDED,       /* the backup is in it */
+    JOB_OUTCOME_UNKNOWN /* later backups are in it, and do not show whether this one was completed
+                           before */
 };
 
 /* Sleep for JOB_PAUSE_MS. */

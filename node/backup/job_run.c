@@ -27,13 +27,13 @@ static enum sr_backup_job_reason reason_of(int status)
     case SR_AGAIN:
         return SR_BACKUP_OVERLOADED;
     case SR_REJECTED:
-        return SR_BACKUP_REFUSED;
+        return SR_BACKUP_REJECTED;
     case SR_NOT_FOUND:
         return SR_BACKUP_NOT_FOUND;
     case SR_NO_SPACE:
         return SR_BACKUP_FULL;
     case SR_CORRUPT:
-        return SR_BACKUP_DAMAGED;
+        return SR_BACKUP_CORRUPT;
     default:
         return SR_BACKUP_TARGET;
     }
@@ -168,8 +168,8 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
 {
     const struct sr_backup_context *context = job->context;
     struct sr_err err = {0};
-    bool keep_claim =
-        job->kind == SR_ARCHIVE_INCREMENTAL && context->env.rank(context->env.arg) == SR_RANK_FOLLOWER;
+    bool keep_claim = job->kind == SR_ARCHIVE_INCREMENTAL &&
+                      context->env.rank(context->env.arg) == SR_RANK_FOLLOWER;
     int status = job_complete(job, backup, number, keep_claim, &err);
     if (status == SR_OK) {
         if (!keep_claim) {
@@ -180,7 +180,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
         if (job_outcome_of(job, backup) == JOB_NOT_RECORDED) {
             sr_backup_discard(backup);
         }
-        fail_backup(job, backup, number, SR_BACKUP_RECORD, &err);
+        fail_backup(job, backup, number, SR_BACKUP_CATALOG, &err);
         sr_backup_job_prune(job); /* the catalogue may be full */
     } else {
         atomic_store(&job->claim_number, 0);
@@ -196,7 +196,7 @@ static bool is_compacted(const struct sr_backup_job *job, const struct sr_backup
 
 /* The backup failed before it was in the catalogue. */
 static void abort_backup(struct sr_backup_job *job, const struct sr_backup *backup, uint64_t number,
-                    int status, const struct sr_err *err)
+                         int status, const struct sr_err *err)
 {
     if (job_is_stopping(job)) {
         release_claim(job, number, "the member that shipped it stops");
@@ -206,15 +206,16 @@ static void abort_backup(struct sr_backup_job *job, const struct sr_backup *back
         atomic_store(&job->full->needed_after, backup->since);
         fail_backup(job, backup, number, SR_BACKUP_COMPACTED, err);
     } else {
-        fail_backup(job, backup, number, backup->is_target_error ? reason_of(status) : SR_BACKUP_STORE,
-                    err);
+        fail_backup(job, backup, number,
+                    backup->is_target_error ? reason_of(status) : SR_BACKUP_STORE, err);
         if (status == SR_NO_SPACE && backup->is_target_error && job->kind == SR_ARCHIVE_FULL) {
             clean_up(job, backup->prefix_id);
         }
     }
 }
 
-static bool is_empty_backup(const struct sr_backup_job *job, const struct sr_backup *backup, int status)
+static bool is_empty_backup(const struct sr_backup_job *job, const struct sr_backup *backup,
+                            int status)
 {
     return job->kind == SR_ARCHIVE_INCREMENTAL && !backup->is_target_error &&
            (status == SR_NOT_FOUND || status == SR_INVALID); /* not flushed yet */
@@ -287,7 +288,8 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
         return;
     }
     if (claim->sequence == job->failed_sequence) {
-        release_claim(job, claim->number, "what it shipped failed, and the claim was not given back");
+        release_claim(job, claim->number,
+                      "what it shipped failed, and the claim was not given back");
         return;
     }
     atomic_store(&job->metrics.progress_bytes, 0);

@@ -13,8 +13,8 @@
 /* ---- One ---- */
 
 int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
-                   const Strongroom__BackupCatalog *catalog, const char *target_name,
-                   enum sr_owner *ret, struct sr_err *err)
+                         const Strongroom__BackupCatalog *catalog, const char *target_name,
+                         enum sr_owner *ret, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_manifest *manifest = NULL;
@@ -57,7 +57,7 @@ static int append_head(void *arg, const void *data, size_t size, struct sr_err *
 }
 
 bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__BackupCatalog *catalog)
+                              const Strongroom__BackupCatalog *catalog)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_err ignored = {0};
@@ -65,7 +65,8 @@ bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_p
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_ARCHIVE, name);
     int status = sr_target_get(target, name, 0, sizeof(head.data), append_head, &head, &ignored);
-    return status == SR_OK && sr_backup_is_own_archive(catalog, (struct sr_bytes){head.data, head.size});
+    return status == SR_OK &&
+           sr_backup_is_own_archive(catalog, (struct sr_bytes){head.data, head.size});
 }
 
 /* ---- The result of a restore test ---- */
@@ -75,8 +76,8 @@ bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_p
 /* Who may sign results: the cluster, with its current and former keys, and machines with one of its
  * recovery keys. */
 static size_t list_tester_keys(const Strongroom__BackupCatalog *catalog,
-                           const struct sr_backup_context *context,
-                           uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES])
+                               const struct sr_backup_context *context,
+                               uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES])
 {
     size_t count = 0;
     memcpy(keys[count++], catalog->public_key.data, SR_SIGNING_BYTES);
@@ -90,8 +91,8 @@ static size_t list_tester_keys(const Strongroom__BackupCatalog *catalog,
 }
 
 bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__BackupCatalog *catalog,
-                           const struct sr_backup_context *context)
+                                  const Strongroom__BackupCatalog *catalog,
+                                  const struct sr_backup_context *context)
 {
     uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES];
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -104,7 +105,7 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
     bool is_own =
         sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) == SR_OK &&
         sr_test_result_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &result,
-                      &ignored) == SR_OK;
+                            &ignored) == SR_OK;
     strongroom__restore_test_result__free_unpacked(result, NULL);
     sr_free(data);
     return is_own;
@@ -137,10 +138,11 @@ static int scan_object(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
-/* Whether the newest changes at @prefix_id are somebody else's. They may outlive their full backups. */
+/* Whether the newest changes at @prefix_id are somebody else's. They may outlive their full
+ * backups. */
 static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
-                           const Strongroom__BackupCatalog *catalog, bool *ret_foreign,
-                           struct sr_err *err)
+                                   const Strongroom__BackupCatalog *catalog, bool *ret_foreign,
+                                   struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_prefix_contents found = {0};
@@ -150,8 +152,8 @@ static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
     int status = sr_target_list(target, prefix, scan_object, scan, err);
     if (status == SR_OK && scan->count > 0) {
         enum sr_owner owner = SR_OWNER_NONE;
-        status = sr_prefix_find_owner(target, &scan->list[(scan->count - 1) % SCANNED_MAX],
-                                catalog, NULL, &owner, err);
+        status = sr_prefix_find_owner(target, &scan->list[(scan->count - 1) % SCANNED_MAX], catalog,
+                                      NULL, &owner, err);
         *ret_foreign = owner == SR_OWNER_FOREIGN;
     }
     sr_free(scan);
@@ -161,8 +163,8 @@ static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
 /* Full backups are checked. The incremental ones belong to the same owner, and are looked at when
  * there is no full one. */
 int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
-                  const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,
-                  struct sr_err *err)
+                   const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,
+                   struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct scan *scan = sr_zalloc(sizeof(*scan));

@@ -28,25 +28,25 @@ enum sr_owner {
 /* Find out who signed the manifest of @parts. If we signed it for another target than @target_name
  * (NULL: any), it counts as somebody else's. Any status but SR_OK comes from the target. */
 int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
-                   const Strongroom__BackupCatalog *catalog, const char *target_name,
-                   enum sr_owner *ret, struct sr_err *err);
+                         const Strongroom__BackupCatalog *catalog, const char *target_name,
+                         enum sr_owner *ret, struct sr_err *err);
 /* Whether the archive of @parts, which has no manifest, is encrypted with this cluster's key. */
 bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__BackupCatalog *catalog);
+                              const Strongroom__BackupCatalog *catalog);
 
 /* Whether there is a result of a restore test for the full backup of @parts, signed by this cluster
  * or with one of its recovery keys. */
 bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__BackupCatalog *catalog,
-                           const struct sr_backup_context *context);
+                                  const Strongroom__BackupCatalog *catalog,
+                                  const struct sr_backup_context *context);
 
 /* What is already there, where a chain would begin. */
 struct sr_prefix_contents {
     uint64_t highest; /* sequence; 0: nothing is there */
-    bool has_foreign;      /* some of it belongs to somebody else */
+    bool has_foreign; /* some of it belongs to somebody else */
 };
 int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
-                  const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,
-                  struct sr_err *err);
+                   const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,
+                   struct sr_err *err);
 
 #endif

@@ -41,7 +41,7 @@ static int each_full(void *arg, const struct sr_target_object *object, struct sr
 }
 
 static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t incremental_until,
-                         bool missing)
+                           bool missing)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
@@ -65,7 +65,7 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
 }
 
 static void check_full_backups(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
-                              uint64_t prefix_id)
+                               uint64_t prefix_id)
 {
     static const unsigned both = 1u << SR_OBJECT_ARCHIVE | 1u << SR_OBJECT_MANIFEST;
     struct seen seen = {.catalog = catalog,
@@ -85,8 +85,8 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Back
     sr_free(seen.types);
 }
 
-static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t prefix_id, uint64_t sequence,
-                             int64_t revision)
+static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t prefix_id,
+                                   uint64_t sequence, int64_t revision)
 {
     static const enum sr_object_type types[] = {SR_OBJECT_MANIFEST, SR_OBJECT_ARCHIVE};
     bool missing = false;
@@ -105,7 +105,7 @@ static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t pre
  * one is younger than any deletion. So check also the one that was the last at the look before, if
  * the newest state still needs it. */
 static void check_incrementals(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
-                            const Strongroom__BackupChain *chain, uint64_t prefix_id)
+                               const Strongroom__BackupChain *chain, uint64_t prefix_id)
 {
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     bool is_needed = newest != NULL && job->checked_revision > newest->revision &&
@@ -113,7 +113,8 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Back
                      job->checked_revision < chain->until_revision;
     if (chain->since_revision != chain->until_revision &&
         (is_incremental_missing(job, prefix_id, chain->last_sequence, chain->until_revision) ||
-         (is_needed && is_incremental_missing(job, prefix_id, job->checked_sequence, job->checked_revision)))) {
+         (is_needed &&
+          is_incremental_missing(job, prefix_id, job->checked_sequence, job->checked_revision)))) {
         report_missing(job, 0, chain->until_revision, true);
     }
     job->checked_sequence = chain->last_sequence;
@@ -124,7 +125,8 @@ void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCata
 {
     const struct sr_backup_context *context = job->context;
     uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
-    uint64_t interval_ns = CHECK_INTERVAL_FACTOR * context->config->claim_timeout_ms * UINT64_C(1000000);
+    uint64_t interval_ns =
+        CHECK_INTERVAL_FACTOR * context->config->claim_timeout_ms * UINT64_C(1000000);
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);
     if (chain == NULL || chain->last_sequence == 0 || now_ns - job->checked_ns < interval_ns) {
         return;

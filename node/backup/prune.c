@@ -62,7 +62,7 @@ static void mark_missing(struct prune *prune)
 {
     static const unsigned both = 1u << SR_OBJECT_ARCHIVE | 1u << SR_OBJECT_MANIFEST;
     struct listing listing = {.prune = prune,
-                          .types = sr_calloc(prune->count + 1, sizeof(*listing.types))};
+                              .types = sr_calloc(prune->count + 1, sizeof(*listing.types))};
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_prefix(prune->prefix_id, SR_ARCHIVE_FULL, prefix);
@@ -71,10 +71,13 @@ static void mark_missing(struct prune *prune)
         prune->now_ms = listing.newest_ms;
     }
     uint64_t now_ms = prune->now_ms;
-    bool is_complete = status == SR_OK && prune->count > 0 && listing.types[prune->count - 1] == both;
+    bool is_complete =
+        status == SR_OK && prune->count > 0 && listing.types[prune->count - 1] == both;
     for (size_t i = 0; is_complete && i < prune->count; i++) {
         uint64_t since_ms = prune->list[i].missing_ms;
-        prune->list[i].missing_ms = listing.types[i] == both ? 0 : since_ms != 0 ? since_ms : now_ms;
+        prune->list[i].missing_ms = listing.types[i] == both ? 0
+                                    : since_ms != 0          ? since_ms
+                                                             : now_ms;
     }
     sr_free(listing.types);
 }
@@ -134,10 +137,10 @@ static int each_orphan(void *arg, const struct sr_target_object *object, struct 
     const Strongroom__BackupChain *chain = sr_backup_chain(prune->catalog, target, SR_ARCHIVE_FULL);
     struct sr_object_parts parts;
     bool is_orphan = chain != NULL && sr_object_parse(object->name, &parts) &&
-                    parts.kind == SR_ARCHIVE_FULL &&
-                    parts.sequence > chain_start(prune, SR_ARCHIVE_FULL) &&
-                    parts.sequence < chain->last_sequence &&
-                    sr_backup_entry(prune->catalog, target, parts.sequence) == NULL;
+                     parts.kind == SR_ARCHIVE_FULL &&
+                     parts.sequence > chain_start(prune, SR_ARCHIVE_FULL) &&
+                     parts.sequence < chain->last_sequence &&
+                     sr_backup_entry(prune->catalog, target, parts.sequence) == NULL;
     return is_orphan && !is_locked(prune, object) ? prune_add_to_batch(batch, &parts) : SR_OK;
 }
 
@@ -187,7 +190,8 @@ static int each_incremental(void *arg, const struct sr_target_object *object, st
     return SR_OK;
 }
 
-static int each_expired_incremental(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int each_expired_incremental(void *arg, const struct sr_target_object *object,
+                                    struct sr_err *err)
 {
     (void)err;
     struct batch *batch = arg;
@@ -199,15 +203,15 @@ static int each_expired_incremental(void *arg, const struct sr_target_object *ob
         return SR_OK;
     }
     return parts.sequence < batch->prune->incremental_before ? prune_add_to_batch(batch, &parts)
-                                                         : SR_LIMIT;
+                                                             : SR_LIMIT;
 }
 
 static void find_incrementals(struct prune *prune)
 {
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    prune->incremental_until =
-        sr_retention_incremental_bound(prune->job->context->config, prune->list, prune->count, prune->now_ms);
+    prune->incremental_until = sr_retention_incremental_bound(
+        prune->job->context->config, prune->list, prune->count, prune->now_ms);
     /* Those at the revision of a full backup may have later entries of the audit log. */
     prune->incremental_until -= sr_store_audit_epoch(prune->job->context->store) > 0;
     sr_object_prefix(prune->prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
@@ -295,7 +299,8 @@ void sr_backup_job_prune(struct sr_backup_job *job)
     struct sr_time_range now = sr_checked_clock(context->env.wall_ms(context->env.arg));
     struct prune prune = {.job = job,
                           .catalog = catalog,
-                          .prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
+                          .prefix_id =
+                              sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
                           .now_ms = now.earliest_ms};
     prune.list = sr_zalloc((catalog->n_entry + 1) * sizeof(*prune.list));
     prune_all(&prune);

@@ -14,9 +14,9 @@
 struct prune {
     struct sr_backup_job *job;
     const Strongroom__BackupCatalog *catalog;
-    uint64_t prefix_id;  /* the cluster id in the names there */
-    uint64_t now_ms; /* see mark_missing() */
-    bool is_denied; /* a lock or a permission stopped us; the rest is younger */
+    uint64_t prefix_id; /* the cluster id in the names there */
+    uint64_t now_ms;    /* see mark_missing() */
+    bool is_denied;     /* a lock or a permission stopped us; the rest is younger */
     struct sr_retained *list;
     size_t count;
     /* The incremental backups to remove. */

@@ -32,11 +32,11 @@ static bool is_ours(const struct prune *prune, const struct sr_object_parts *par
     const struct sr_backup_job *job = prune->job;
     enum sr_owner owner = SR_OWNER_FOREIGN;
     struct sr_err ignored = {0};
-    int status =
-        sr_prefix_find_owner(job->target, parts, prune->catalog, job->config->name, &owner, &ignored);
-    return status == SR_OK &&
-           (owner == SR_OWNER_SELF ||
-            (owner == SR_OWNER_NONE && sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
+    int status = sr_prefix_find_owner(job->target, parts, prune->catalog, job->config->name, &owner,
+                                      &ignored);
+    return status == SR_OK && (owner == SR_OWNER_SELF ||
+                               (owner == SR_OWNER_NONE &&
+                                sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
 }
 
 void prune_remove_backup(struct prune *prune, const struct sr_object_parts *parts)
@@ -47,7 +47,8 @@ void prune_remove_backup(struct prune *prune, const struct sr_object_parts *part
     }
     sr_test_result_name(parts->cluster_id, parts->sequence, name);
     if (parts->kind == SR_ARCHIVE_FULL &&
-        sr_prefix_is_own_test_result(prune->job->target, parts, prune->catalog, prune->job->context) &&
+        sr_prefix_is_own_test_result(prune->job->target, parts, prune->catalog,
+                                     prune->job->context) &&
         !remove_object(prune, name)) {
         return;
     }

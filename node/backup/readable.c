@@ -58,8 +58,8 @@ static const struct sr_config_target *find_target(const struct sr_config_backup 
 }
 
 /* @successor_ms: the date of the next tested backup at the target; 0: there is none. */
-static uint64_t expiry(const struct sr_config_backup *config,
-                       const Strongroom__BackupEntry *entry, uint64_t successor_ms)
+static uint64_t expiry(const struct sr_config_backup *config, const Strongroom__BackupEntry *entry,
+                       uint64_t successor_ms)
 {
     const unsigned counts[PERIODS] = {config->retention.daily, config->retention.monthly,
                                       config->retention.yearly};

@@ -16,10 +16,10 @@
 
 #define RESULT_BYTES_MAX ((size_t)64 * 1024)
 /* How far the clock of the tester may be ahead of ours. */
-#define CLOCK_SKEW_MS_MAX     UINT64_C(300000)
-#define ATTEMPTS_MAX 20
-#define PAUSE_MS     100
-#define LIST_MAX     64 /* results that are read in one round: those of the newest backups */
+#define CLOCK_SKEW_MS_MAX UINT64_C(300000)
+#define ATTEMPTS_MAX      20
+#define PAUSE_MS          100
+#define LIST_MAX          64 /* results that are read in one round: those of the newest backups */
 
 /* ---- Publishing ---- */
 
@@ -30,7 +30,8 @@ static bool is_final_error(enum sr_api_error error)
            error == SR_API_STOPPED;
 }
 
-bool restore_test_publish(struct restore_test_job *job, const Strongroom__BackupRestoreTest *outcome)
+bool restore_test_publish(struct restore_test_job *job,
+                          const Strongroom__BackupRestoreTest *outcome)
 {
     union {
         const Strongroom__BackupRestoreTest *in;
@@ -49,7 +50,7 @@ bool restore_test_publish(struct restore_test_job *job, const Strongroom__Backup
         (void)sr_clock_sleep(PAUSE_MS, &tests->stopping);
     }
     if (error != SR_API_NONE && !atomic_load(&tests->stopping)) {
-        sr_count(&job->metrics.failed[SR_RESTORE_TEST_RECORD], 1);
+        sr_count(&job->metrics.failed[SR_RESTORE_TEST_CATALOG], 1);
         sr_log(SR_LOG_WARN, "offsite", "the result of a drill is not taken",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, outcome->sequence,
                sr_api_error_text(error));
@@ -66,39 +67,42 @@ static bool equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
 
 /* Whether @result is about @entry, and newer than what is known. */
 static bool is_newer(const struct restore_test_job *job, const Strongroom__BackupEntry *entry,
-                    const Strongroom__RestoreTestResult *result)
+                     const Strongroom__RestoreTestResult *result)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t now_ms = options->env.wall_ms(options->env.arg);
     return result->sequence == entry->sequence && equal(&result->archive_id, &entry->archive_id) &&
            equal(&result->manifest_sha256, &entry->manifest_sha256) &&
-           strcmp(result->target, job->config->name) == 0 && result->finished_ms > entry->tested_ms &&
+           strcmp(result->target, job->config->name) == 0 &&
+           result->finished_ms > entry->tested_ms &&
            result->finished_ms <= now_ms + CLOCK_SKEW_MS_MAX;
 }
 
 static bool import_result(struct restore_test_job *job, const Strongroom__BackupEntry *entry,
-                         const Strongroom__RestoreTestResult *result)
+                          const Strongroom__RestoreTestResult *result)
 {
     Strongroom__BackupRestoreTest outcome = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     outcome.target = job->config->name;
     outcome.sequence = entry->sequence;
     outcome.archive_id = entry->archive_id;
     outcome.now_ms = result->finished_ms;
-    outcome.duration_ms = result->finished_ms > result->started_ms ? result->finished_ms - result->started_ms : 0;
+    outcome.duration_ms =
+        result->finished_ms > result->started_ms ? result->finished_ms - result->started_ms : 0;
     outcome.success = result->success;
     outcome.reason = result->reason;
     if (!restore_test_publish(job, &outcome)) {
         return false;
     }
     sr_count(&job->metrics.imported, 1);
-    sr_log(result->success ? SR_LOG_INFO : SR_LOG_ERROR, "offsite", "took over the result of a drill",
+    sr_log(result->success ? SR_LOG_INFO : SR_LOG_ERROR, "offsite",
+           "took over the result of a drill",
            "target=%s sequence=%" PRIu64 " by=\"%s\" good=%s reason=\"%s\"", job->config->name,
            entry->sequence, result->tester, result->success ? "true" : "false", result->reason);
     return true;
 }
 
 bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
-                       const Strongroom__BackupEntry *entry)
+                         const Strongroom__BackupEntry *entry)
 {
     const struct sr_restore_tests *tests = job->tests;
     struct sr_err err = {0};
@@ -112,7 +116,7 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupC
         return false;
     }
     status = sr_test_result_open((struct sr_bytes){data, size}, job->prefix_id, tests->tester_keys,
-                           tests->tester_key_count, &result, &err);
+                                 tests->tester_key_count, &result, &err);
     sr_free(data);
     if (status != SR_OK) {
         /* A result from before a member was removed has an old key, which that member knows. It was

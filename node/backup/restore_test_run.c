@@ -27,7 +27,7 @@ static enum sr_restore_test_reason reason_of(int status)
     case SR_AGAIN:
         return SR_RESTORE_TEST_OVERLOADED;
     case SR_REJECTED:
-        return SR_RESTORE_TEST_REFUSED;
+        return SR_RESTORE_TEST_REJECTED;
     case SR_NOT_FOUND:
         return SR_RESTORE_TEST_NOT_FOUND;
     case SR_NO_SPACE:
@@ -50,7 +50,7 @@ static void back_off(struct restore_test_job *job)
 
 /* The test could not run. */
 static void postpone(struct restore_test_job *job, enum sr_restore_test_reason reason,
-                    const char *text)
+                     const char *text)
 {
     back_off(job);
     sr_count(&job->metrics.failed[reason], 1);
@@ -69,7 +69,7 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     Strongroom__BackupRestoreTest outcome = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
         !atomic_load(&job->tests->stopping)) {
-        sr_count(&job->metrics.failed[SR_RESTORE_TEST_PROOF], 1);
+        sr_count(&job->metrics.failed[SR_RESTORE_TEST_RESULT_UPLOAD], 1);
         sr_log(SR_LOG_WARN, "offsite", "the result of a drill cannot be put, ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
                err.text);
@@ -78,7 +78,8 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     outcome.sequence = entry->sequence;
     outcome.archive_id = entry->archive_id;
     outcome.now_ms = body->finished_ms;
-    outcome.duration_ms = body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0;
+    outcome.duration_ms =
+        body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0;
     outcome.success = body->success;
     outcome.reason = body->reason;
     if (restore_test_publish(job, &outcome)) {

@@ -58,8 +58,8 @@ static bool is_ours(const struct restore_test_job *job, const Strongroom__Backup
  * backup and the last test took. The leader waits longer, and members do not all begin at the same
  * moment. */
 static uint64_t grace_period_ns(const struct restore_test_job *job,
-                            const Strongroom__BackupCatalog *catalog,
-                            const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
+                                const Strongroom__BackupCatalog *catalog,
+                                const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     const Strongroom__BackupEntry *tested = sr_backup_newest(catalog, job->config->name, true);
@@ -74,7 +74,8 @@ static uint64_t grace_period_ns(const struct restore_test_job *job,
 
 /* Whether enough time has passed since the last test. A test with a time in the future had a wrong
  * clock and does not count. Otherwise there would be none until that time has come. */
-static bool has_interval_elapsed(const struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
+static bool has_interval_elapsed(const struct restore_test_job *job,
+                                 const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t now_ms = options->env.wall_ms(options->env.arg);
@@ -94,10 +95,10 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__BackupC
 {
     const struct sr_restore_tests *tests = job->tests;
     bool is_eligible = is_ours(job, newest) ||
-                   now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
+                       now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
     return tests->options.config->drill && newest->tested_ms == 0 &&
-           sr_backup_can_decrypt(catalog, newest) && is_eligible && now_ns(tests) >= job->not_before_ns &&
-           has_interval_elapsed(job, catalog);
+           sr_backup_can_decrypt(catalog, newest) && is_eligible &&
+           now_ns(tests) >= job->not_before_ns && has_interval_elapsed(job, catalog);
 }
 
 /* Whether to look for results of other machines. The member that made the last backup does it

@@ -22,7 +22,7 @@ struct restore_test_job {
     const struct sr_config_target *config;
     struct sr_target *target;
     struct sr_target *subject_keys; /* NULL: they are at the target */
-    uint64_t prefix_id;                 /* the cluster id in the names there */
+    uint64_t prefix_id;             /* the cluster id in the names there */
     struct sr_restore_test_metrics metrics;
     uint64_t seen_sequence; /* the newest snapshot, */
     uint64_t seen_ns;       /* and since when this node has known it */
@@ -54,12 +54,14 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
 /* restore_test_results.c: if the target has a result for @entry that is newer than what is known,
  * enter it into the catalogue. Returns whether it did. */
 bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
-                       const Strongroom__BackupEntry *entry);
+                         const Strongroom__BackupEntry *entry);
 /* Do this for all full backups of the target that may have a new result. */
-void restore_test_import_all(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog);
+void restore_test_import_all(struct restore_test_job *job,
+                             const Strongroom__BackupCatalog *catalog);
 
 /* Propose @outcome until the cluster has decided. False: it was refused, or the outcome is not
  * known. */
-bool restore_test_publish(struct restore_test_job *job, const Strongroom__BackupRestoreTest *outcome);
+bool restore_test_publish(struct restore_test_job *job,
+                          const Strongroom__BackupRestoreTest *outcome);
 
 #endif

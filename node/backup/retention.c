@@ -102,8 +102,8 @@ static struct sr_retained *best_of(struct sr_retained *list, size_t first, size_
     struct sr_retained *best = NULL;
     for (size_t i = end; i > first; i--) {
         struct sr_retained *backup = &list[i - 1];
-        if (backup->missing_ms == 0 &&
-            (best == NULL || (best->failed && !backup->failed) || (!best->tested && backup->tested))) {
+        if (backup->missing_ms == 0 && (best == NULL || (best->failed && !backup->failed) ||
+                                        (!best->tested && backup->tested))) {
             best = backup;
         }
     }
@@ -112,8 +112,7 @@ static struct sr_retained *best_of(struct sr_retained *list, size_t first, size_
 
 /* Keep one backup of each of the newest @limit periods. Periods that have only failed ones do not
  * count. */
-static void keep_periods(struct sr_retained *list, size_t count, enum period period,
-                         unsigned limit)
+static void keep_periods(struct sr_retained *list, size_t count, enum period period, unsigned limit)
 {
     unsigned good = 0;
     unsigned bad = 0;
@@ -146,8 +145,8 @@ static size_t find_base(const struct sr_config_backup *config, const struct sr_r
     return count;
 }
 
-static void keep_base(const struct sr_config_backup *config, struct sr_retained *list,
-                      size_t count, uint64_t now_ms)
+static void keep_base(const struct sr_config_backup *config, struct sr_retained *list, size_t count,
+                      uint64_t now_ms)
 {
     size_t base = find_base(config, list, count, now_ms);
     size_t next = base == count ? 0 : base + 1;
@@ -200,7 +199,7 @@ static void keep_calendar(const struct sr_config_backup *config, struct sr_retai
 /* Backups dated after today must not displace older ones, since their dates may be wrong. So also
  * keep what the calendar rules keep without them, the oldest first, while there is room. */
 static void keep_despite_skew(const struct sr_config_backup *config, struct sr_retained *list,
-                           size_t count, uint64_t now_ms)
+                              size_t count, uint64_t now_ms)
 {
     struct sr_retained *past = sr_calloc(count + 1, sizeof(*past));
     size_t past_count = 0;
@@ -252,8 +251,9 @@ static int64_t tested_revision(const struct sr_retained *list, size_t count)
     return count > 0 ? list[0].revision : 0;
 }
 
-int64_t sr_retention_incremental_bound(const struct sr_config_backup *config, const struct sr_retained *list,
-                             size_t count, uint64_t now_ms)
+int64_t sr_retention_incremental_bound(const struct sr_config_backup *config,
+                                       const struct sr_retained *list, size_t count,
+                                       uint64_t now_ms)
 {
     size_t base = find_base(config, list, count, now_ms);
     int64_t tested = tested_revision(list, count);

@@ -50,7 +50,8 @@ size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_reta
  * backup that those of the last changes_days need. It is never beyond the newest full backup with a
  * good restore test, or beyond the oldest one while there is none. Call sr_retention_decide
  * first. */
-int64_t sr_retention_incremental_bound(const struct sr_config_backup *config, const struct sr_retained *list,
-                             size_t count, uint64_t now_ms);
+int64_t sr_retention_incremental_bound(const struct sr_config_backup *config,
+                                       const struct sr_retained *list, size_t count,
+                                       uint64_t now_ms);
 
 #endif

@@ -72,7 +72,8 @@ void sr_time_samples_add(struct sr_time_samples *samples, int64_t revision, uint
 {
     pthread_mutex_lock(samples->mutex);
     drop_future_samples(samples, time_ms);
-    const struct sr_time_marker *last = samples->count == 0 ? NULL : at(samples, samples->count - 1);
+    const struct sr_time_marker *last =
+        samples->count == 0 ? NULL : at(samples, samples->count - 1);
     if (last == NULL || (revision > last->revision && time_ms > last->time_ms)) {
         if (samples->count == SR_TIME_SAMPLES_MAX) {
             samples->first = (samples->first + 1) % SR_TIME_SAMPLES_MAX;
@@ -86,7 +87,7 @@ void sr_time_samples_add(struct sr_time_samples *samples, int64_t revision, uint
 }
 
 struct sr_time_marker *sr_time_samples_after(const struct sr_time_samples *samples, int64_t since,
-                                       size_t *ret_count)
+                                             size_t *ret_count)
 {
     struct sr_time_marker *list = NULL;
     pthread_mutex_lock(samples->mutex);

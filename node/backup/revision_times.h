@@ -25,7 +25,7 @@ void sr_time_samples_free(struct sr_time_samples *samples); /* NULL is fine */
 void sr_time_samples_add(struct sr_time_samples *samples, int64_t revision, uint64_t time_ms);
 /* The marks after @since, as an array to release with sr_free. NULL: there are none. */
 struct sr_time_marker *sr_time_samples_after(const struct sr_time_samples *samples, int64_t since,
-                                       size_t *ret_count);
+                                             size_t *ret_count);
 /* When the first revision after @revision was there, as far as it is known; 0: not known. */
 uint64_t sr_time_samples_time_after(const struct sr_time_samples *samples, int64_t revision);
 /* Whether there is a mark at or before @revision. If not, later revisions may have been written

@@ -67,8 +67,8 @@ uint64_t sr_schedule_last(const struct sr_schedule *schedule, uint64_t now_ms)
         return 0;
     }
     uint64_t at_ms = now_ms - schedule->shift_ms;
-    uint64_t time_ms =
-        schedule->times_count > 0 ? last_time(schedule, at_ms) : at_ms - at_ms % schedule->interval_ms;
+    uint64_t time_ms = schedule->times_count > 0 ? last_time(schedule, at_ms)
+                                                 : at_ms - at_ms % schedule->interval_ms;
     return time_ms + schedule->shift_ms;
 }
 
@@ -86,8 +86,8 @@ bool sr_schedule_due(const struct sr_schedule *schedule, uint64_t started_ms, ui
     return started_ms == 0 || started_ms < sr_schedule_last(schedule, now_ms);
 }
 
-unsigned sr_schedule_missed(const struct sr_schedule *schedule, uint64_t started_ms, uint64_t now_ms,
-                            unsigned max)
+unsigned sr_schedule_missed(const struct sr_schedule *schedule, uint64_t started_ms,
+                            uint64_t now_ms, unsigned max)
 {
     unsigned count = 0;
     uint64_t time_ms = sr_schedule_last(schedule, now_ms);

@@ -17,10 +17,10 @@
 #include "node/backup/job.h"
 #include "storage/snapshot/changes.h"
 
-#define JOBS_MAX       (2 * SR_BACKUP_TARGETS_MAX)
-#define JOB_TICK_MS    500
+#define JOBS_MAX        (2 * SR_BACKUP_TARGETS_MAX)
+#define JOB_TICK_MS     500
 #define RENEWER_TICK_MS 500
-#define JOB_NICE       10
+#define JOB_NICE        10
 /* If a target is behind for longer than this, compaction no longer waits, and the target gets a new
  * full backup. */
 #define COMPACTION_HOLD_MS_MAX UINT64_C(86400000)
@@ -86,7 +86,8 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
     for (unsigned i = 0; i < context->config->targets_count; i++) {
         const char *name = context->config->targets[i].name;
         const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, name, false);
-        const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
+        const Strongroom__BackupChain *chain =
+            sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
         bool chained = chain != NULL && chain->last_sequence > 0;
         if (newest == NULL) {
             continue;
@@ -109,7 +110,7 @@ static void update_state(struct sr_backup_scheduler *scheduler)
     struct sr_err err = {0};
     Strongroom__BackupCatalog *catalog = NULL;
     sr_time_samples_add(context->samples, sr_store_revision(context->store),
-                  context->env.wall_ms(context->env.arg));
+                        context->env.wall_ms(context->env.arg));
     if (sr_store_catalog_epoch(context->store) == 0 ||
         sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
@@ -237,7 +238,8 @@ static int read_keys(struct sr_backup_context *context, struct sr_err *err)
             return status;
         }
     }
-    return sr_recovery_keys_id(context->recovery, context->recovery_count, context->recovery_keys_id, err);
+    return sr_recovery_keys_id(context->recovery, context->recovery_count,
+                               context->recovery_keys_id, err);
 }
 
 int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
@@ -325,7 +327,8 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
 bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
                                    const struct sr_backup_scheduler *b)
 {
-    return memcmp(a->context.recovery_keys_id, b->context.recovery_keys_id, sizeof(a->context.recovery_keys_id)) == 0;
+    return memcmp(a->context.recovery_keys_id, b->context.recovery_keys_id,
+                  sizeof(a->context.recovery_keys_id)) == 0;
 }
 
 /* ---- A reload ---- */

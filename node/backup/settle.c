@@ -18,7 +18,7 @@ bool job_has_feature_level(const struct sr_backup_job *job, unsigned level)
 }
 
 static int propose_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
-                         uint64_t prefix_id, uint64_t after, struct sr_err *err)
+                          uint64_t prefix_id, uint64_t after, struct sr_err *err)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupSetPrefix request = STRONGROOM__BACKUP_SET_PREFIX__INIT;
@@ -33,7 +33,7 @@ static int propose_prefix(const struct sr_backup_job *job, const Strongroom__Bac
 
 /* Move the chain to a place of its own, under a random id that nobody else has. */
 static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
-                     uint64_t foreign_id, struct sr_err *err)
+                             uint64_t foreign_id, struct sr_err *err)
 {
     uint64_t prefix_id = 0;
     if (!job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
@@ -48,13 +48,14 @@ static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__
     if (status == SR_OK) {
         sr_log(SR_LOG_WARN, "offsite",
                "another cluster has shipped there: this one ships beside it",
-               "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id, prefix_id);
+               "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id,
+               prefix_id);
     }
     return status;
 }
 
 int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
-               const Strongroom__BackupClaim *claim, struct sr_err *err)
+                      const Strongroom__BackupClaim *claim, struct sr_err *err)
 {
     const char *name = job->config->name;
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);

@@ -35,8 +35,8 @@ static int start_round(struct round *round, struct sr_err *err)
     sr_erasure_holders(context->store, round->erasure_state, &round->holders);
     int status = sr_store_backup_secret(context->store, &round->secret, err);
     status = status == SR_OK ? sr_store_catalog(context->store, &round->catalog, err) : status;
-    if (status == SR_OK &&
-        sr_subjects_find(sr_store_subjects(context->store), &empty_subject, key) != SR_SUBJECT_NEW) {
+    if (status == SR_OK && sr_subjects_find(sr_store_subjects(context->store), &empty_subject,
+                                            key) != SR_SUBJECT_NEW) {
         status = superseded(round, err);
     }
     if (status != SR_OK) {
@@ -46,7 +46,7 @@ static int start_round(struct round *round, struct sr_err *err)
     round->desired.lineage = round->erasure_state->lineage;
     round->desired.cluster_id = context->cluster_id;
     round->desired.key_tag = (uint64_t)sr_get_u32(context->recovery_keys_id) << 32 |
-                            (sr_get_u32(key) ^ sr_get_u32(round->secret->wrapping_key_id));
+                             (sr_get_u32(key) ^ sr_get_u32(round->secret->wrapping_key_id));
     sr_secret_wipe(key, sizeof(key));
     sr_subject_keys_name(&round->desired);
     status = round->uploader->probed ? SR_OK : sr_target_probe(round->key_target, false, err);
@@ -114,12 +114,12 @@ static int upload_keys(struct round *round, struct sr_err *err)
 {
     const struct sr_backup_context *context = round->uploader->context;
     const struct sr_archive_keyring keyring = {.secret = round->secret,
-                                            .recovery = context->recovery,
-                                            .recovery_count = context->recovery_count};
+                                               .recovery = context->recovery,
+                                               .recovery_count = context->recovery_count};
     struct sr_buf file = {0};
-    int status =
-        sr_subject_keys_pack(&round->desired, round->erasure_state, sr_store_subjects(context->store),
-                             &keyring, round->catalog, &file, err);
+    int status = sr_subject_keys_pack(&round->desired, round->erasure_state,
+                                      sr_store_subjects(context->store), &keyring, round->catalog,
+                                      &file, err);
     status = status == SR_REJECTED ? superseded(round, err) : status;
     if (status == SR_OK) {
         /* An object of this name has the same keys. */
@@ -189,7 +189,8 @@ static int run_round(struct round *round, struct sr_err *err)
     struct sr_err problem = {0};
     int status = start_round(round, err);
     status = status == SR_OK ? find_newest(round, err) : status;
-    if (status == SR_OK && !is_up_to_date(round) && strcmp(uploader->stored.text, round->desired.text) < 0) {
+    if (status == SR_OK && !is_up_to_date(round) &&
+        strcmp(uploader->stored.text, round->desired.text) < 0) {
         status = upload_keys(round, err);
     }
     if (status == SR_OK) {
@@ -207,11 +208,14 @@ int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, stru
     struct sr_store *store = uploader->context->store;
     for (int tries = 1;; tries++) {
         struct round round = {.uploader = uploader,
-                              .key_target = uploader->separate_target != NULL ? uploader->separate_target : uploader->target,
+                              .key_target = uploader->separate_target != NULL
+                                                ? uploader->separate_target
+                                                : uploader->target,
                               .is_last = tries == ROUNDS_MAX,
                               .thorough = thorough};
         sr_subjects_export_begin(sr_store_subjects(store));
-        round.erasure_state = sr_store_erasure_at(store, &round.desired.point, &round.desired.index);
+        round.erasure_state =
+            sr_store_erasure_at(store, &round.desired.point, &round.desired.index);
         int status = round.desired.point.epoch == 0 ? SR_OK : run_round(&round, err);
         sr_subjects_export_end(sr_store_subjects(store));
         uploader->seen_epoch = status == SR_OK ? round.desired.point.epoch : uploader->seen_epoch;
@@ -234,11 +238,13 @@ bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t i
 
 /* Whether the cluster waits for this target, or this member has not looked since an erasure.
  * @ret_alone: it has no other member. @ret_has_failed: the last round had a problem. */
-static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_alone, bool *ret_has_failed)
+static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_alone,
+                             bool *ret_has_failed)
 {
     struct sr_store *store = uploader->context->store;
     Strongroom__ErasureState *erasure_state = sr_store_erasure(store);
-    const Strongroom__ErasureTarget *target = sr_erasure_target(erasure_state, uploader->config->name);
+    const Strongroom__ErasureTarget *target =
+        sr_erasure_target(erasure_state, uploader->config->name);
     struct sr_key_holders holders = {0};
     *ret_has_failed = target->error[0] != 0;
     bool misses_request = target->key_epoch < erasure_state->hidden_epoch;
@@ -248,14 +254,15 @@ static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_a
     }
     bool is_holder = false;
     for (size_t i = 0; i < holders.count; i++) {
-        is_holder |=
-            holders.list[i].member == 0 && strcmp(holders.list[i].name, uploader->config->name) == 0;
+        is_holder |= holders.list[i].member == 0 &&
+                     strcmp(holders.list[i].name, uploader->config->name) == 0;
     }
     *ret_alone = holders.list[1].member == 0;
     bool is_needed =
-        is_holder && (target->destroyed < erasure_state->erasures ||
-                      target->confirmed < holders.on_members || *ret_has_failed || misses_request ||
-                      (uploader->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
+        is_holder &&
+        (target->destroyed < erasure_state->erasures || target->confirmed < holders.on_members ||
+         *ret_has_failed || misses_request ||
+         (uploader->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
     sr_erasure_free(erasure_state);
     return is_needed;
 }
@@ -267,7 +274,8 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader)
     struct sr_err err = {0};
     bool is_alone = false;
     bool has_failed = false;
-    if (!is_upload_needed(uploader, &is_alone, &has_failed) || env->rank(env->arg) == SR_RANK_NONE) {
+    if (!is_upload_needed(uploader, &is_alone, &has_failed) ||
+        env->rank(env->arg) == SR_RANK_NONE) {
         uploader->due_ns = 0;
         return;
     }

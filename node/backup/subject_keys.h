@@ -18,14 +18,14 @@
 struct sr_key_uploader {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
-    struct sr_target *target;          /* of the backups */
-    struct sr_target *separate_target;           /* its subject_keys_url; NULL: it has none */
+    struct sr_target *target;           /* of the backups */
+    struct sr_target *separate_target;  /* its subject_keys_url; NULL: it has none */
     struct sr_subject_keys_name stored; /* was read back last; its text is empty before */
     uint64_t covered_index;             /* it has the keys of all backups up to this index */
-    bool is_locked;                    /* by the bucket */
+    bool is_locked;                     /* by the bucket */
     bool probed;
-    bool history_checked;     /* for backups that this cluster does not remember */
-    uint32_t seen_epoch; /* of the last good round */
+    bool history_checked; /* for backups that this cluster does not remember */
+    uint32_t seen_epoch;  /* of the last good round */
     uint64_t
         due_ns; /* when this member takes on what the cluster waits for; 0: it waits for nothing */
 };

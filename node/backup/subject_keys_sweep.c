@@ -182,8 +182,8 @@ static void purge(struct round *round, struct sr_target *target, struct sr_err *
 void round_sweep(struct round *round, struct sr_err *problem)
 {
     struct sr_key_uploader *uploader = round->uploader;
-    bool must_purge =
-        round->holders.on_members > sr_erasure_target(round->erasure_state, uploader->config->name)->confirmed;
+    bool must_purge = round->holders.on_members >
+                      sr_erasure_target(round->erasure_state, uploader->config->name)->confirmed;
     remove_older(round, round->key_target, problem); /* even if versions cannot be listed */
     if (must_purge) {
         purge(round, round->key_target, problem);
@@ -191,8 +191,9 @@ void round_sweep(struct round *round, struct sr_err *problem)
     /* The keys may have been stored beside the backups before. */
     if (uploader->separate_target != NULL && must_purge) {
         purge(round, uploader->target, problem);
-    } else if (uploader->separate_target != NULL && sr_subject_keys_list(uploader->target, round->desired.lineage,
-                                                             &round->list, problem) == SR_OK) {
+    } else if (uploader->separate_target != NULL &&
+               sr_subject_keys_list(uploader->target, round->desired.lineage, &round->list,
+                                    problem) == SR_OK) {
         remove_older(round, uploader->target, problem);
     }
     if (round->is_held) {

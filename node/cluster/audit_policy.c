@@ -33,8 +33,8 @@ static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr
     }
     /* The catalogue also knows the targets that only other nodes have. */
     for (size_t i = 0; i < state->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
-        const char *name = i < state->n_chain ? state->chain[i]->target
-                                               : config->targets[i - state->n_chain].name;
+        const char *name =
+            i < state->n_chain ? state->chain[i]->target : config->targets[i - state->n_chain].name;
         uint64_t backed_up =
             sr_backup_audit_until(state, name, config == NULL || config->changes_every_ms > 0);
         until = backed_up < until ? backed_up : until;
@@ -75,7 +75,7 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
         struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
         uint64_t retention_ms = state->policy->retention_ms + (now.latest_ms - now.earliest_ms);
         (void)sr_audit_sign_prune_record(store, now.latest_ms, retention_ms, until, &prune_record,
-                                    &err); /* a damaged store says so itself */
+                                         &err); /* a damaged store says so itself */
     }
     if (prune_record.size > 0) {
         prune.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};

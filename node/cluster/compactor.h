@@ -12,10 +12,10 @@
 
 /* Set the first two fields; everything else starts as zeros. */
 struct sr_compactor {
-    uint64_t retention_ms;         /* history to keep; 0: by revisions, or not at all */
-    uint64_t retention_revisions;  /* 0: by time, or not at all */
-    uint64_t sampled_at_ms;   /* 0: not called yet */
-    uint64_t compacted_at_ms; /* 0: not yet */
+    uint64_t retention_ms;        /* history to keep; 0: by revisions, or not at all */
+    uint64_t retention_revisions; /* 0: by time, or not at all */
+    uint64_t sampled_at_ms;       /* 0: not called yet */
+    uint64_t compacted_at_ms;     /* 0: not yet */
 };
 
 /* What the store reports. */

@@ -31,7 +31,7 @@ struct sr_controller {
     struct sr_preference preference;
     struct sr_compactor compactor;
     bool quarantined;        /* and said so */
-    bool was_disk_full;       /* at the last round */
+    bool was_disk_full;      /* at the last round */
     uint64_t alarm_after_ms; /* no NOSPACE raised or cleared before */
     struct sr_consistency_check consistency_check;
     _Atomic uint64_t transfers;
@@ -43,7 +43,7 @@ static const struct sr_controller_env *env_of(const struct sr_controller *contro
 }
 
 static const Strongroom__MemberInfo *find_member(const Strongroom__Membership *membership,
-                                                   uint64_t id)
+                                                 uint64_t id)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         if (membership->members[i]->id == id) {
@@ -65,15 +65,15 @@ static unsigned feature_level_of(const struct sr_controller *controller, uint64_
 /* Before there is a record, the hellos of the members say their levels. Afterwards the record does.
  * A place that nobody has taken yet does not count: its node will not be too old. */
 static unsigned lowest_feature_level(const struct sr_controller *controller,
-                             const Strongroom__Membership *membership)
+                                     const Strongroom__Membership *membership)
 {
     const Strongroom__Membership *from =
         membership->epoch > 0 ? membership : controller->options.initial_members;
     unsigned lowest = controller->options.feature_level;
     for (size_t i = 0; i < from->n_members; i++) {
         const Strongroom__MemberInfo *member = from->members[i];
-        unsigned feature_level =
-            membership->epoch > 0 ? member->feature_level : feature_level_of(controller, member->id);
+        unsigned feature_level = membership->epoch > 0 ? member->feature_level
+                                                       : feature_level_of(controller, member->id);
         if ((membership->epoch == 0 || feature_level > 0) && feature_level < lowest) {
             lowest = feature_level;
         }
@@ -162,7 +162,7 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
 }
 
 static void reconcile_membership(struct sr_controller *controller, uint64_t now_ms, bool is_leader,
-                        const Strongroom__Membership *membership)
+                                 const Strongroom__Membership *membership)
 {
     if (now_ms < controller->change_after_ms ||
         atomic_load(&controller->feature_level) < SR_FEATURE_LEVEL_CLUSTER) {
@@ -190,7 +190,7 @@ static bool has_alarm(const Strongroom__Membership *membership, uint64_t member,
 /* The alarm NOSPACE of this node follows its disk. A change must last for two rounds before it goes
  * to the record. */
 static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
-                             const Strongroom__Membership *membership)
+                               const Strongroom__Membership *membership)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
@@ -199,13 +199,14 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
     controller->was_disk_full = is_full;
     if (!is_stable || now_ms < controller->alarm_after_ms ||
         find_member(membership, controller->options.self) == NULL ||
-        is_full == has_alarm(membership, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
+        is_full ==
+            has_alarm(membership, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
         return;
     }
     alarm.member_id = controller->options.self;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    change.change_case =
-        is_full ? STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE : STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR;
+    change.change_case = is_full ? STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE
+                                 : STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR;
     if (is_full) {
         change.raise = &alarm;
     } else {
@@ -215,7 +216,7 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
     if (error == SR_API_NONE) {
         sr_log(is_full ? SR_LOG_WARN : SR_LOG_INFO, "steward",
                is_full ? "alarm raised: the disk is short of space"
-                     : "alarm cleared: the disk has space again",
+                       : "alarm cleared: the disk has space again",
                "");
     } else { /* if the log is full, the outcome is unknown until there is space */
         controller->alarm_after_ms = now_ms + RETRY_MS;
@@ -233,12 +234,13 @@ static bool has_any_alarm(const Strongroom__Membership *membership, uint64_t mem
 
 /* The members of the record as the leader sees them. None, if nothing recent is known. */
 static size_t collect_members(const struct sr_controller *controller,
-                          const Strongroom__Membership *membership,
-                          struct sr_zone_member out[SR_MEMBERS_MAX])
+                              const Strongroom__Membership *membership,
+                              struct sr_zone_member out[SR_MEMBERS_MAX])
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = 0;
-    size_t progress_count = env_of(controller)->progress(env_of(controller)->arg, progress, &age_ms);
+    size_t progress_count =
+        env_of(controller)->progress(env_of(controller)->arg, progress, &age_ms);
     size_t count = 0;
     if (age_ms > SR_PROGRESS_AGE_MS_MAX) {
         return 0;
@@ -266,7 +268,7 @@ static void transfer_leadership(struct sr_controller *controller, uint64_t to, c
 }
 
 static void apply_zone_preference(struct sr_controller *controller, uint64_t now_ms, bool is_leader,
-                   const Strongroom__Membership *membership)
+                                  const Strongroom__Membership *membership)
 {
     struct sr_zone_member members[SR_MEMBERS_MAX];
     size_t count = collect_members(controller, membership, members);
@@ -317,11 +319,12 @@ bool sr_controller_tick(struct sr_controller *controller)
     update_quarantine(controller);
     reconcile_membership(controller, now_ms, is_leader, membership);
     sr_backup_secret_tick(&controller->backup_secret, &controller->options, is_leader,
-                    atomic_load(&controller->feature_level), membership);
+                          atomic_load(&controller->feature_level), membership);
     update_space_alarm(controller, now_ms, membership);
-    if (membership->epoch > 0 && atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {
-        sr_consistency_check_tick(&controller->consistency_check, &controller->options, now_ms, is_leader,
-                              membership);
+    if (membership->epoch > 0 &&
+        atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {
+        sr_consistency_check_tick(&controller->consistency_check, &controller->options, now_ms,
+                                  is_leader, membership);
     }
     sr_history_tick(&controller->compactor, &controller->options, now_ms, is_leader,
                     atomic_load(&controller->feature_level));
@@ -361,8 +364,9 @@ unsigned sr_controller_feature_level(const struct sr_controller *controller)
 
 void sr_controller_counts(const struct sr_controller *controller, struct sr_controller_counts *ret)
 {
-    *ret = (struct sr_controller_counts){.checks = atomic_load(&controller->consistency_check.checks),
-                                         .diverged = atomic_load(&controller->consistency_check.diverged),
-                                         .inconclusive = atomic_load(&controller->consistency_check.inconclusive),
-                                         .transfers = atomic_load(&controller->transfers)};
+    *ret = (struct sr_controller_counts){
+        .checks = atomic_load(&controller->consistency_check.checks),
+        .diverged = atomic_load(&controller->consistency_check.diverged),
+        .inconclusive = atomic_load(&controller->consistency_check.inconclusive),
+        .transfers = atomic_load(&controller->transfers)};
 }

@@ -62,7 +62,7 @@ struct sr_controller_options {
     struct sr_store *store;
     unsigned feature_level; /* of this node */
     uint64_t incarnation;   /* of its data directory */
-    bool backup;           /* backups are configured: this node may create the backup catalogue */
+    bool backup;            /* backups are configured: this node may create the backup catalogue */
     unsigned check_interval_ms;
     uint64_t history_retention_ms; /* these two as in struct sr_compactor */
     uint64_t history_retention_revisions;
@@ -89,10 +89,10 @@ unsigned sr_controller_feature_level(const struct sr_controller *controller);
 
 /* What this node has counted while it led. */
 struct sr_controller_counts {
-    uint64_t checks;    /* with equal states on more than half of the members */
-    uint64_t diverged;       /* members found to differ */
-    uint64_t inconclusive;   /* with different states, and no majority for any */
-    uint64_t transfers; /* leadership transfers to a preferred zone */
+    uint64_t checks;       /* with equal states on more than half of the members */
+    uint64_t diverged;     /* members found to differ */
+    uint64_t inconclusive; /* with different states, and no majority for any */
+    uint64_t transfers;    /* leadership transfers to a preferred zone */
 };
 /* Any thread. */
 void sr_controller_counts(const struct sr_controller *controller, struct sr_controller_counts *ret);

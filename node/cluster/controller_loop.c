@@ -93,7 +93,7 @@ static enum sr_api_error backup(void *arg, const Strongroom__BackupChange *comma
 {
     const struct sr_controller_loop *loop = arg;
     return sr_proposer_backup(loop->options.proposer, command, loop->options.config->name,
-                               CHANGE_TIMEOUT_MS);
+                              CHANGE_TIMEOUT_MS);
 }
 
 static enum sr_api_error compact(void *arg, int64_t revision)
@@ -255,7 +255,7 @@ static void *run_rounds(void *arg)
         sr_store_set_audit_budget(loop->options.store, loop->options.config->audit.budget_bytes);
         sr_audit_update_metrics(loop->options.store, &wanted);
         sr_erasure_task_tick(&loop->erasure, &loop->options,
-                       sr_controller_feature_level(loop->controller));
+                             sr_controller_feature_level(loop->controller));
     }
     return NULL;
 }

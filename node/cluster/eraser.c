@@ -75,11 +75,10 @@ static bool has_file(const struct sr_controller_loop_options *node, const char *
 
 /* What may still lead to an erased key. NULL: nothing. */
 static const char *find_remaining_copy(const struct sr_erasure_task *task,
-                                const struct sr_controller_loop_options *node)
+                                       const struct sr_controller_loop_options *node)
 {
     static const char *const states[] = {"incoming/state/data.mdb", "replaced"};
-    bool are_destroyed =
-        sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
+    bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
     /* A copy of the state for new data keys holds the log until it has applied the erasure. */
     uint64_t index = has_file(node, "reseal") ? task->index : task->key_index;
     if (task->compacted > 0 && !sr_erasure_is_compacted(node->store, task->compacted)) {
@@ -109,8 +108,7 @@ static void confirm(struct sr_erasure_task *task, const struct sr_controller_loo
         task->key_epoch = state->key_epoch;
         task->key_index = state->key_index;
         task->index = sr_store_applied_index(node->store);
-        task->compacted =
-            state->last_compacted > member.destroyed ? state->compacted_revision : 0;
+        task->compacted = state->last_compacted > member.destroyed ? state->compacted_revision : 0;
         task->rounds = 0;
         sr_consensus_flush(node->consensus, task->index);
     }
@@ -129,7 +127,7 @@ static void confirm(struct sr_erasure_task *task, const struct sr_controller_loo
 
 /* A target counts from its first backup on. Before, it may have the keys of a former cluster. */
 static bool has_all_targets(const struct sr_config_backup *backup,
-                          const struct sr_key_holders *holders)
+                            const struct sr_key_holders *holders)
 {
     unsigned known = 0;
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
@@ -197,8 +195,8 @@ static void expire(const struct sr_controller_loop_options *node,
     sr_secret_wipe(random, sizeof(random));
 }
 
-void sr_erasure_task_tick(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
-                    unsigned feature_level)
+void sr_erasure_task_tick(struct sr_erasure_task *task,
+                          const struct sr_controller_loop_options *node, unsigned feature_level)
 {
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);

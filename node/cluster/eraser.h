@@ -15,14 +15,14 @@ struct sr_erasure_task {
     uint64_t erasures;
     uint32_t key_epoch;
     uint64_t index;
-    uint64_t key_index; /* the log must be truncated up to here */
-    int64_t compacted;  /* the history must be compacted up to here; 0: not at all */
-    unsigned rounds;    /* that it has waited */
-    unsigned backoff_rounds;      /* rounds before patterns that were refused are proposed again */
+    uint64_t key_index;      /* the log must be truncated up to here */
+    int64_t compacted;       /* the history must be compacted up to here; 0: not at all */
+    unsigned rounds;         /* that it has waited */
+    unsigned backoff_rounds; /* rounds before patterns that were refused are proposed again */
 };
 
 /* One round. @feature_level: the cluster's feature level. Blocks while it proposes. */
-void sr_erasure_task_tick(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
-                    unsigned feature_level);
+void sr_erasure_task_tick(struct sr_erasure_task *task,
+                          const struct sr_controller_loop_options *node, unsigned feature_level);
 
 #endif

@@ -31,8 +31,8 @@ unsigned sr_initial_members_sort(const struct sr_config *config,
 }
 
 void sr_initial_members_to_options(const struct sr_config *config,
-                             struct sr_consensus_member members[SR_MEMBERS_MAX],
-                             struct sr_consensus_options *ret)
+                                   struct sr_consensus_member members[SR_MEMBERS_MAX],
+                                   struct sr_consensus_options *ret)
 {
     const struct sr_config_member *sorted[SR_MEMBERS_MAX];
     ret->members = members;
@@ -46,7 +46,8 @@ void sr_initial_members_to_options(const struct sr_config *config,
     ret->override_count = config->peer.places_count;
     for (size_t i = 0; i < ret->override_count; i++) {
         const struct sr_config_address_override *override = &config->peer.places[i];
-        ret->overrides[i] = (struct sr_consensus_address_override){override->name, override->peer_address};
+        ret->overrides[i] =
+            (struct sr_consensus_address_override){override->name, override->peer_address};
     }
 }
 

@@ -15,8 +15,8 @@ unsigned sr_initial_members_sort(const struct sr_config *config,
 
 /* Fill in the options of consensus: the members, and the addresses that were set by hand. */
 void sr_initial_members_to_options(const struct sr_config *config,
-                             struct sr_consensus_member members[SR_MEMBERS_MAX],
-                             struct sr_consensus_options *ret);
+                                   struct sr_consensus_member members[SR_MEMBERS_MAX],
+                                   struct sr_consensus_options *ret);
 
 /* A member as MemberList returns it while there is no cluster record. */
 struct sr_initial_member {

@@ -27,7 +27,7 @@
 
 #define TOKEN_BYTES_MAX 256
 #define PAUSE_MS        1000
-#define REJECTIONS_MAX    6 /* in a row */
+#define REJECTIONS_MAX  6 /* in a row */
 
 static const atomic_bool never_stop; /* no stop flag: a signal may end the process here */
 
@@ -124,7 +124,8 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
 }
 
 static int join_via_member(const struct sr_config *config, const char *address,
-                      const struct sr_buf *token, Strongroom__JoinReply **ret, struct sr_err *err)
+                           const struct sr_buf *token, Strongroom__JoinReply **ret,
+                           struct sr_err *err)
 {
     const struct sr_tls_files tls = {.certificate = config->peer.tls.certificate,
                                      .private_key = config->peer.tls.private_key,
@@ -148,7 +149,7 @@ static int join_via_member(const struct sr_config *config, const char *address,
 /* Ask all members until one lets us in. One refusal does not count: a member that is behind may not
  * know a new place yet. Give up when all that can be reached have refused REJECTIONS_MAX times. */
 static int join_with_retries(const struct sr_config *config, const struct sr_buf *token,
-                   Strongroom__JoinReply **ret, struct sr_err *err)
+                             Strongroom__JoinReply **ret, struct sr_err *err)
 {
     const struct sr_config_join *join = config->cluster.join;
     char logged[SR_ERR_TEXT_MAX] = "";

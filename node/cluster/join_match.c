@@ -24,7 +24,7 @@ static bool is_claimed_by(const Strongroom__MemberInfo *slot, const struct sr_jo
 }
 
 static bool matches_token(const Strongroom__MemberInfo *slot,
-                       const Strongroom__JoinRequest *request)
+                          const Strongroom__JoinRequest *request)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     sr_token_hash((const char *)request->token.data, request->token.len, hash);
@@ -34,13 +34,13 @@ static bool matches_token(const Strongroom__MemberInfo *slot,
 /* With a token: the place that it opens, or has opened before. Without: the place with that
  * address. */
 static size_t find_slot(const Strongroom__Membership *membership,
-                         const Strongroom__JoinRequest *request, const struct sr_join_client *client)
+                        const Strongroom__JoinRequest *request, const struct sr_join_client *client)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *slot = membership->members[i];
         bool matches = request->token.len > 0
-                        ? matches_token(slot, request) || is_claimed_by(slot, client)
-                        : strcmp(slot->peer_address, request->peer_address) == 0;
+                           ? matches_token(slot, request) || is_claimed_by(slot, client)
+                           : strcmp(slot->peer_address, request->peer_address) == 0;
         if (matches) {
             return i;
         }
@@ -48,9 +48,8 @@ static size_t find_slot(const Strongroom__Membership *membership,
     return membership->n_members;
 }
 
-static int check_slot(const Strongroom__MemberInfo *slot,
-                       const Strongroom__JoinRequest *request, const struct sr_join_client *client,
-                       struct sr_err *err)
+static int check_slot(const Strongroom__MemberInfo *slot, const Strongroom__JoinRequest *request,
+                      const struct sr_join_client *client, struct sr_err *err)
 {
     if (slot->feature_level > 0 && !is_claimed_by(slot, client)) {
         return sr_err_set(err, SR_REJECTED,
@@ -78,14 +77,16 @@ size_t sr_join_match(const Strongroom__Membership *membership,
                      const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                      struct sr_err *err)
 {
-    uint32_t feature_level = sr_cluster_feature_level(membership); /* a node with a lower level may not join */
+    uint32_t feature_level =
+        sr_cluster_feature_level(membership); /* a node with a lower level may not join */
     if (!sr_is_name(request->name) || !sr_is_name(request->zone) ||
         !sr_is_address(request->peer_address)) {
         sr_err_set(err, SR_REJECTED, "name, zone or address is malformed");
         return membership->n_members;
     }
     if (!client->has_name) {
-        sr_err_set(err, SR_REJECTED, "the certificate does not carry the name %.63s", request->name);
+        sr_err_set(err, SR_REJECTED, "the certificate does not carry the name %.63s",
+                   request->name);
         return membership->n_members;
     }
     if (request->feature_level < feature_level) {
@@ -102,5 +103,7 @@ size_t sr_join_match(const Strongroom__Membership *membership,
                    request->peer_address);
         return membership->n_members;
     }
-    return check_slot(membership->members[at], request, client, err) == SR_OK ? at : membership->n_members;
+    return check_slot(membership->members[at], request, client, err) == SR_OK
+               ? at
+               : membership->n_members;
 }

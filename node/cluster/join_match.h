@@ -17,8 +17,8 @@ struct sr_join_client {
     uint8_t claim[SR_TOKEN_HASH_BYTES]; /* sr_token_claim of its key and the token */
 };
 
-/* The index in @membership of the place for @request. If there is none, it returns n_members, and @err
- * says why. A place that @client has taken before still counts as its own, until its node has
+/* The index in @membership of the place for @request. If there is none, it returns n_members, and
+ * @err says why. A place that @client has taken before still counts as its own, until its node has
  * published. */
 size_t sr_join_match(const Strongroom__Membership *membership,
                      const Strongroom__JoinRequest *request, const struct sr_join_client *client,

@@ -20,8 +20,8 @@
 #include "proto/member.h"
 #include "storage/state/cluster.h"
 
-#define TRIES_MAX 5
-#define POLL_INTERVAL_MS  100
+#define TRIES_MAX        5
+#define POLL_INTERVAL_MS 100
 /* For all tries together. A node hangs up after 20 s of silence, and asks again. */
 #define TIMEOUT_MS 15000
 
@@ -197,7 +197,7 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
 }
 
 static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
-                                     const Strongroom__MemberInfo *slot)
+                                    const Strongroom__MemberInfo *slot)
 {
     const Strongroom__JoinRequest *message = request->message;
     Strongroom__MemberInfo own = STRONGROOM__MEMBER_INFO__INIT;
@@ -302,7 +302,8 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
                               .message = message,
                               .client.has_name = sr_bulk_has_dns_name(bulk, message->name),
                               .deadline_ms = now_ms() + TIMEOUT_MS};
-    sr_token_claim(key, (const char *)message->token.data, message->token.len, request.client.claim);
+    sr_token_claim(key, (const char *)message->token.data, message->token.len,
+                   request.client.claim);
     serve(&request);
     release_claimer(server, request.claimer);
 }

@@ -10,8 +10,8 @@
 #include "node/consensus/core/progress.h"
 #include "proto/cluster.pb-c.h"
 
-/* Fill @out with one entry for each member of @membership, in its order. A quarantined member is not
- * healthy. Texts belong to @membership. */
+/* Fill @out with one entry for each member of @membership, in its order. A quarantined member is
+ * not healthy. Texts belong to @membership. */
 void sr_member_health(const Strongroom__Membership *membership,
                       const struct sr_member_progress *progress, size_t count,
                       struct sr_zone_member *out);

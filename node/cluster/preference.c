@@ -9,10 +9,11 @@
 #include <string.h>
 
 #include "base/check.h"
-#define LEAD_MS_MIN    UINT64_C(10000)    /* a new leader has other things to do */
-#define HEALTHY_MS_MIN UINT64_C(10000)    /* of the voter that is to lead */
-#define HEALTHY_MS_MAX UINT64_C(3600000)  /* doubling ends there */
-#define BACKOFF_RESET_MS    UINT64_C(86400000) /* healthy this long: earlier transfers do not count */
+#define LEAD_MS_MIN      UINT64_C(10000)    /* a new leader has other things to do */
+#define HEALTHY_MS_MIN   UINT64_C(10000)    /* of the voter that is to lead */
+#define HEALTHY_MS_MAX   UINT64_C(3600000)  /* doubling ends there */
+#define BACKOFF_RESET_MS UINT64_C(86400000) /* healthy this long: earlier transfers do not count   \
+                                             */
 
 static size_t rank_of(const struct sr_preference *preference, const char *zone)
 {
@@ -58,7 +59,7 @@ static void reset_health(struct sr_preference *preference)
 
 /* Forget who has left, add who is new, and note since when each member is healthy. */
 static void update_health(struct sr_preference *preference, uint64_t now_ms,
-                  const struct sr_zone_member *members, size_t count)
+                          const struct sr_zone_member *members, size_t count)
 {
     size_t kept = 0;
     if (count == 0) {

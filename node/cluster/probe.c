@@ -17,7 +17,7 @@
 
 /* How long to try: a node that has just been started does not listen yet. */
 #define TIMEOUT_NS (UINT64_C(3) * 1000 * 1000 * 1000)
-#define PAUSE_MS    100
+#define PAUSE_MS   100
 
 struct probe {
     struct sr_probes *probes;
@@ -72,7 +72,8 @@ static void *run_probe(void *arg)
         sr_log(SR_LOG_WARN, "peer", "a member is not where it was said to be",
                "member=%s address=%s reason=\"%s\"", probe->name, probe->address, err.text);
     }
-    sr_origins_post_result(probe->probes->options.origins, probe->origin, probe->sequence, result, 0);
+    sr_origins_post_result(probe->probes->options.origins, probe->origin, probe->sequence, result,
+                           0);
     atomic_store(&probe->is_done, true);
     return NULL;
 }
@@ -109,7 +110,7 @@ static struct probe *find_slot(struct sr_probes *probes)
 }
 
 bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
-                   const char *name, const char *address)
+                     const char *name, const char *address)
 {
     pthread_mutex_lock(&probes->mutex);
     struct probe *probe = find_slot(probes);

@@ -27,7 +27,7 @@ struct sr_probes *sr_probes_new(const struct sr_probes_options *options);
  * @origin and @sequence. It is NONE, or MEMBER_UNREACHABLE: then the log says why. False:
  * SR_PROBES_MAX are running already. Any thread. */
 bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
-                   const char *name, const char *address);
+                     const char *name, const char *address);
 /* Stop all probes that are running. Blocks for about a tenth of a second. NULL is fine. */
 void sr_probes_free(struct sr_probes *probes);
 

@@ -38,8 +38,8 @@ static void quarantine(const struct sr_controller_options *options, uint64_t mem
 }
 
 static void compare_hashes(struct sr_consistency_check *check,
-                             const struct sr_controller_options *options, uint64_t now_ms,
-                             const Strongroom__Membership *membership)
+                           const struct sr_controller_options *options, uint64_t now_ms,
+                           const Strongroom__Membership *membership)
 {
     struct sr_hash_report reports[SR_MEMBERS_MAX];
     uint64_t members[SR_MEMBERS_MAX];
@@ -53,8 +53,9 @@ static void compare_hashes(struct sr_consistency_check *check,
         }
     }
     bool timed_out = now_ms - check->checking_since_ms >= REPORT_TIMEOUT_MS;
-    enum sr_consistency_result found = sr_consistency_compare(reports, count, check->checking_index, members,
-                                               member_count, timed_out, diverged, &diverged_count);
+    enum sr_consistency_result found =
+        sr_consistency_compare(reports, count, check->checking_index, members, member_count,
+                               timed_out, diverged, &diverged_count);
     if (found == SR_CONSISTENCY_PENDING && !timed_out) {
         return;
     }
@@ -94,8 +95,8 @@ static void propose_check(struct sr_consistency_check *check,
 }
 
 void sr_consistency_check_tick(struct sr_consistency_check *check,
-                           const struct sr_controller_options *options, uint64_t now_ms, bool is_leader,
-                           const Strongroom__Membership *membership)
+                               const struct sr_controller_options *options, uint64_t now_ms,
+                               bool is_leader, const Strongroom__Membership *membership)
 {
     sr_check(membership->epoch > 0);
     struct sr_store_check ours;

@@ -25,7 +25,7 @@ struct sr_consistency_check {
 /* One round, on every member. It may block for as long as env.change does. There must be a cluster
  * record. */
 void sr_consistency_check_tick(struct sr_consistency_check *check,
-                           const struct sr_controller_options *options, uint64_t now_ms, bool is_leader,
-                           const Strongroom__Membership *membership);
+                               const struct sr_controller_options *options, uint64_t now_ms,
+                               bool is_leader, const Strongroom__Membership *membership);
 
 #endif

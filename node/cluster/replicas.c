@@ -8,8 +8,8 @@
 #include "base/check.h"
 #include <string.h>
 
-static const struct sr_hash_report *report_of(const struct sr_hash_report *reports,
-                                                 size_t count, uint64_t index, uint64_t member)
+static const struct sr_hash_report *report_of(const struct sr_hash_report *reports, size_t count,
+                                              uint64_t index, uint64_t member)
 {
     for (size_t i = 0; i < count; i++) {
         if (reports[i].member == member && reports[i].index == index) {
@@ -30,8 +30,8 @@ struct reported {
     size_t count;
 };
 
-static struct reported collect(const struct sr_hash_report *reports, size_t count,
-                               uint64_t index, const uint64_t *members, size_t member_count)
+static struct reported collect(const struct sr_hash_report *reports, size_t count, uint64_t index,
+                               const uint64_t *members, size_t member_count)
 {
     struct reported reported = {0};
     for (size_t i = 0; i < member_count && i < SR_MEMBERS_MAX; i++) {
@@ -52,10 +52,10 @@ static size_t count_matching(const struct reported *reported, const struct sr_ha
     return matching;
 }
 
-enum sr_consistency_result sr_consistency_compare(const struct sr_hash_report *reports, size_t count,
-                                   uint64_t index, const uint64_t *members, size_t member_count,
-                                   bool complete, uint64_t ret_diverged[SR_MEMBERS_MAX],
-                                   size_t *ret_diverged_count)
+enum sr_consistency_result
+sr_consistency_compare(const struct sr_hash_report *reports, size_t count, uint64_t index,
+                       const uint64_t *members, size_t member_count, bool complete,
+                       uint64_t ret_diverged[SR_MEMBERS_MAX], size_t *ret_diverged_count)
 {
     sr_check(member_count <= SR_MEMBERS_MAX);
     struct reported reported = collect(reports, count, index, members, member_count);

@@ -7,9 +7,10 @@
 #include "storage/state/cluster_change.h"
 
 const Strongroom__MemberInfo *sr_restart_lock_holder(const Strongroom__Membership *membership,
-                                                       uint64_t self)
+                                                     uint64_t self)
 {
-    return membership->restarting == self ? NULL : sr_cluster_member(membership, membership->restarting);
+    return membership->restarting == self ? NULL
+                                          : sr_cluster_member(membership, membership->restarting);
 }
 
 void sr_restart_lock_health(const Strongroom__Membership *membership,

@@ -97,8 +97,7 @@ static bool keeps_quorum(const struct change *change, const struct cluster *clus
 {
     struct cluster next = apply_change(change, *cluster);
     /* Voters that are not healthy may still form a quorum, which a drain would end. */
-    return survivable(&next) >= 0 ||
-           (survivable(cluster) < 0 && change->action != SR_ACTION_DRAIN);
+    return survivable(&next) >= 0 || (survivable(cluster) < 0 && change->action != SR_ACTION_DRAIN);
 }
 
 static int required_tolerance(const struct change *change, const struct cluster *cluster)
@@ -243,9 +242,9 @@ static bool is_safe_with_all_healthy(const struct change *change)
 static const char *find_safe_zone(const struct change *change)
 {
     for (size_t i = 0; i <= change->before.count + 1; i++) {
-        const char *zone = i == 0                        ? change->target.zone
+        const char *zone = i == 0                      ? change->target.zone
                            : i <= change->before.count ? change->before.members[i - 1].zone
-                                                         : "\1";
+                                                       : "\1";
         struct cluster more = change->before;
         if (zone[0] == 0) {
             continue;
@@ -294,12 +293,11 @@ static void describe(const struct change *change, enum sr_rule rule, char *out)
         (void)snprintf(out, SR_RULE_TEXT_MAX,
                        "%s %s would leave zone %s and another one short of voters at the same "
                        "time: %s",
-                       verbs[change->action], label(&change->target), change->target.zone,
-                       hint);
+                       verbs[change->action], label(&change->target), change->target.zone, hint);
     } else {
         int tolerance = is_growth(change->action)
-                       ? sr_zones_survivable_at_best(next.members, next.count)
-                       : survivable(&next);
+                            ? sr_zones_survivable_at_best(next.members, next.count)
+                            : survivable(&next);
         (void)snprintf(out, SR_RULE_TEXT_MAX,
                        "%s %s would leave %zu voters so spread that the loss of %d zone%s is "
                        "fatal: %s",
@@ -309,10 +307,11 @@ static void describe(const struct change *change, enum sr_rule rule, char *out)
 }
 
 enum sr_rule sr_rules_validate(const struct sr_zone_member *members, size_t count,
-                            enum sr_rule_action action, uint64_t target, const char *target_zone,
-                            int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX])
+                               enum sr_rule_action action, uint64_t target, const char *target_zone,
+                               int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX])
 {
-    struct change change = {.action = action, .zone_tolerance = zone_tolerance < 1 ? 1 : zone_tolerance};
+    struct change change = {.action = action,
+                            .zone_tolerance = zone_tolerance < 1 ? 1 : zone_tolerance};
     sr_check(count <= SR_MEMBERS_MAX);
     memcpy(change.before.members, members, count * sizeof(*members));
     change.before.count = count;

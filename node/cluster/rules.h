@@ -36,12 +36,12 @@ enum sr_rule_action {
 enum sr_rule { SR_RULE_NONE, SR_RULE_QUORUM, SR_RULE_ZONES };
 
 /* Judge @action on @target. @target is the id of one of @members. For an addition it is a new id,
- * and the new member is in @target_zone. @zone_tolerance says how many zones the cluster must be able to
- * lose, at least 1. If a rule refuses, @ret_text has one sentence: what would happen, and what
- * would make it safe. */
+ * and the new member is in @target_zone. @zone_tolerance says how many zones the cluster must be
+ * able to lose, at least 1. If a rule refuses, @ret_text has one sentence: what would happen, and
+ * what would make it safe. */
 enum sr_rule sr_rules_validate(const struct sr_zone_member *members, size_t count,
-                            enum sr_rule_action action, uint64_t target, const char *target_zone,
-                            int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX]);
+                               enum sr_rule_action action, uint64_t target, const char *target_zone,
+                               int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX]);
 
 const char *sr_rule_name(enum sr_rule rule);                 /* "quorum", "zones" */
 const char *sr_rule_action_name(enum sr_rule_action action); /* "remove" and so on */

@@ -63,13 +63,14 @@ static void create_catalog(const struct sr_controller_env *env)
 /* Whether libraft's configuration is without all removed members. Until then they still get entries
  * of the log, and would see a new secret. */
 static bool are_removals_committed(const struct sr_controller_env *env,
-                             const Strongroom__Membership *membership)
+                                   const Strongroom__Membership *membership)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = 0;
     size_t count = env->progress(env->arg, progress, &age_ms);
     for (size_t i = 0; i < count; i++) {
-        if (progress[i].role != SR_ROLE_NONE && sr_cluster_has_removed(membership, progress[i].id)) {
+        if (progress[i].role != SR_ROLE_NONE &&
+            sr_cluster_has_removed(membership, progress[i].id)) {
             return false;
         }
     }
@@ -77,7 +78,8 @@ static bool are_removals_committed(const struct sr_controller_env *env,
 }
 
 /* The id that was removed last, if the secret is older than that removal; 0: the secret is good. */
-static uint64_t removal_needing_rotation(struct sr_store *store, const Strongroom__Membership *membership)
+static uint64_t removal_needing_rotation(struct sr_store *store,
+                                         const Strongroom__Membership *membership)
 {
     Strongroom__BackupCatalog *catalog = NULL;
     uint64_t last = membership->n_removed == 0 ? 0 : membership->removed[membership->n_removed - 1];
@@ -89,7 +91,8 @@ static uint64_t removal_needing_rotation(struct sr_store *store, const Strongroo
     return wanted;
 }
 
-static enum sr_api_error propose_rotation(const struct sr_controller_options *options, uint64_t removed)
+static enum sr_api_error propose_rotation(const struct sr_controller_options *options,
+                                          uint64_t removed)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRotateSecret wanted = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
@@ -131,12 +134,14 @@ static void rotate_secret(const struct sr_controller_options *options, uint64_t 
 
 /* ---- Both ---- */
 
-void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_controller_options *options,
-                     bool is_leader, unsigned feature_level, const Strongroom__Membership *membership)
+void sr_backup_secret_tick(struct sr_backup_secret_task *state,
+                           const struct sr_controller_options *options, bool is_leader,
+                           unsigned feature_level, const Strongroom__Membership *membership)
 {
     const struct sr_controller_env *env = &options->env;
     uint64_t now_ms = env->now_ms(env->arg);
-    if (membership->epoch == 0 || now_ms < state->retry_after_ms || feature_level < SR_FEATURE_LEVEL_BACKUP) {
+    if (membership->epoch == 0 || now_ms < state->retry_after_ms ||
+        feature_level < SR_FEATURE_LEVEL_BACKUP) {
         return;
     }
     if (sr_store_catalog_epoch(options->store) == 0) {
@@ -150,8 +155,8 @@ void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_
         }
         return;
     }
-    if (!is_leader || feature_level < SR_FEATURE_LEVEL_TRUST || state->checked_epoch == membership->epoch ||
-        !are_removals_committed(env, membership)) {
+    if (!is_leader || feature_level < SR_FEATURE_LEVEL_TRUST ||
+        state->checked_epoch == membership->epoch || !are_removals_committed(env, membership)) {
         return;
     }
     uint64_t removed = removal_needing_rotation(options->store, membership);

@@ -12,13 +12,14 @@
 /* All zeros at first. */
 struct sr_backup_secret_task {
     uint64_t retry_after_ms;   /* no proposal before */
-    uint64_t missing_since_ms;  /* when this node first found no catalogue */
-    uint64_t checked_epoch; /* the secret is good for the cluster record of this epoch */
+    uint64_t missing_since_ms; /* when this node first found no catalogue */
+    uint64_t checked_epoch;    /* the secret is good for the cluster record of this epoch */
 };
 
 /* One round. It may block for as long as env.offsite does. @feature_level is the cluster's
  * feature level. */
-void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_controller_options *options,
-                     bool is_leader, unsigned feature_level, const Strongroom__Membership *membership);
+void sr_backup_secret_tick(struct sr_backup_secret_task *state,
+                           const struct sr_controller_options *options, bool is_leader,
+                           unsigned feature_level, const Strongroom__Membership *membership);
 
 #endif

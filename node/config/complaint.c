@@ -35,7 +35,8 @@ static void add_trace(struct parse_error *parse_error, const char *line)
     found = strstr(line, in_entry);
     if (found != NULL) {
         unsigned long number = strtoul(found + sizeof(in_entry) - 1, NULL, 10);
-        parse_error->trace[parse_error->trace_count++].index = (unsigned)(number > 0 ? number - 1 : 0);
+        parse_error->trace[parse_error->trace_count++].index =
+            (unsigned)(number > 0 ? number - 1 : 0);
     }
 }
 
@@ -74,7 +75,8 @@ static void trace_path(const struct parse_error *parse_error, size_t from, char 
 }
 
 /* Write the path of the field @name in the mapping that the innermost step is in. */
-static void named_path(const struct parse_error *parse_error, const char *name, char *out, size_t size)
+static void named_path(const struct parse_error *parse_error, const char *name, char *out,
+                       size_t size)
 {
     char parent[SR_CONFIG_PATH_MAX / 2];
     trace_path(parse_error, 1, parent, sizeof(parent));
@@ -119,8 +121,8 @@ static const char *expected_type(const char *message)
     return "a single value";
 }
 
-static int reject_value(const struct sr_config_source *source, const struct parse_error *parse_error,
-                        struct sr_err *err)
+static int reject_value(const struct sr_config_source *source,
+                        const struct parse_error *parse_error, struct sr_err *err)
 {
     char path[SR_CONFIG_PATH_MAX];
     trace_path(parse_error, 0, path, sizeof(path));
@@ -131,8 +133,8 @@ static int reject_value(const struct sr_config_source *source, const struct pars
 }
 
 int sr_config_parse_error_explain(const struct sr_config_source *source,
-                                const struct parse_error *parse_error, cyaml_err_t code,
-                                struct sr_err *err)
+                                  const struct parse_error *parse_error, cyaml_err_t code,
+                                  struct sr_err *err)
 {
     char path[SR_CONFIG_PATH_MAX];
     const char *colon = strstr(parse_error->message, ": ");

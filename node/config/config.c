@@ -103,7 +103,8 @@ int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err)
     }
     sr_config_source_close(&source);
     if (status == SR_OK && (*ret)->keys.openssl_only) {
-        sr_name_cipher_use_only_openssl(); /* here, so that it also applies to every offline command */
+        sr_name_cipher_use_only_openssl(); /* here, so that it also applies to every offline command
+                                            */
     }
     return status;
 }
@@ -159,5 +160,6 @@ const struct sr_config_member *sr_config_self(const struct sr_config *config)
 
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config)
 {
-    return (struct sr_master_key_source){config->kek_file, config->kek_command, config->kek_credential};
+    return (struct sr_master_key_source){config->kek_file, config->kek_command,
+                                         config->kek_credential};
 }

@@ -39,7 +39,7 @@ struct sr_config {
     char *name; /* this node's own; one of cluster.members has it */
     char *data_dir;
     uint64_t memory_limit_bytes; /* 0, the default: that of the cgroup or the machine */
-    char *kek_file;              /* exactly one of these three is not NULL: see sr_config_master_key */
+    char *kek_file; /* exactly one of these three is not NULL: see sr_config_master_key */
     char *kek_command;
     char *kek_credential;
     struct { /* when keys change by themselves; 0: never */

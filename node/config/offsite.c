@@ -112,7 +112,7 @@ static void set_default(const struct sr_config_source *source, const char *path,
 }
 
 void sr_config_apply_backup_defaults(const struct sr_config_source *source,
-                                      struct sr_config_backup *offsite)
+                                     struct sr_config_backup *offsite)
 {
     char path[SR_CONFIG_PATH_MAX];
     for (size_t k = 0; k < COUNT(section_numbers); k++) {
@@ -316,7 +316,7 @@ static int check_retention(const struct sr_config_source *source,
 }
 
 int sr_config_validate_backup(const struct sr_config_source *source,
-                               const struct sr_config_backup *offsite, struct sr_err *err)
+                              const struct sr_config_backup *offsite, struct sr_err *err)
 {
     for (unsigned i = 0; i < offsite->targets_count; i++) {
         if (check_target(source, offsite, i, err) != SR_OK) {

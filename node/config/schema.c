@@ -117,8 +117,8 @@ static const cyaml_schema_field_t client_fields[] = {
 
 static const cyaml_schema_field_t place_fields[] = {
     CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config_address_override, name, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("peer_address", REQUIRED, struct sr_config_address_override, peer_address, 1,
-                           TEXT_MAX),
+    CYAML_FIELD_STRING_PTR("peer_address", REQUIRED, struct sr_config_address_override,
+                           peer_address, 1, TEXT_MAX),
     CYAML_FIELD_END};
 
 static const cyaml_schema_value_t place_value = {

@@ -31,8 +31,8 @@ __attribute__((format(printf, 3, 0))) void
 sr_config_parse_error_log(cyaml_log_t level, void *arg, const char *format, va_list arguments);
 /* Put into @err why libcyaml refused @source with @code. Returns the status. */
 int sr_config_parse_error_explain(const struct sr_config_source *source,
-                                const struct parse_error *parse_error, cyaml_err_t code,
-                                struct sr_err *err);
+                                  const struct parse_error *parse_error, cyaml_err_t code,
+                                  struct sr_err *err);
 
 /* The fields of struct sr_config. */
 const cyaml_schema_field_t *sr_config_schema_fields(void);

@@ -75,10 +75,11 @@ static int check_path(const struct sr_config_source *source, const char *path, c
 }
 
 static int check_master_key(const struct sr_config_source *source, const struct sr_config *config,
-                     struct sr_err *err)
+                            struct sr_err *err)
 {
     struct sr_master_key_source master_key = sr_config_master_key(config);
-    int given = (master_key.file != NULL) + (master_key.command != NULL) + (master_key.credential != NULL);
+    int given =
+        (master_key.file != NULL) + (master_key.command != NULL) + (master_key.credential != NULL);
     if (given != 1) {
         return sr_config_reject(source, err, sr_master_key_setting(&master_key),
                                 "%s one of kek_file, kek_command and kek_credential",
@@ -219,8 +220,8 @@ static int check_cluster(const struct sr_config_source *source, const struct sr_
     return config->cluster.join == NULL ? SR_OK : check_join(source, config, err);
 }
 
-static int check_address_overrides(const struct sr_config_source *source, const struct sr_config *config,
-                        struct sr_err *err)
+static int check_address_overrides(const struct sr_config_source *source,
+                                   const struct sr_config *config, struct sr_err *err)
 {
     for (unsigned i = 0; i < config->peer.places_count; i++) {
         const struct sr_config_address_override *entry = &config->peer.places[i];
@@ -298,9 +299,10 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
                        struct sr_err *err)
 {
     if (check_name(source, "name", config->name, err) ||
-        check_path(source, "data_dir", config->data_dir, err) || check_master_key(source, config, err) ||
-        check_cluster(source, config, err) || check_ports(source, config, err) ||
-        check_address_overrides(source, config, err) || sr_config_validate_erasure(source, config, err)) {
+        check_path(source, "data_dir", config->data_dir, err) ||
+        check_master_key(source, config, err) || check_cluster(source, config, err) ||
+        check_ports(source, config, err) || check_address_overrides(source, config, err) ||
+        sr_config_validate_erasure(source, config, err)) {
         return SR_INVALID;
     }
     if (config->offsite != NULL &&

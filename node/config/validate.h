@@ -19,9 +19,9 @@ int sr_config_check_backup_numbers(const struct sr_config_source *source, struct
 /* Set the fields that were not given. */
 void sr_config_apply_defaults(const struct sr_config_source *source, struct sr_config *config);
 void sr_config_apply_backup_defaults(const struct sr_config_source *source,
-                                      struct sr_config_backup *offsite);
+                                     struct sr_config_backup *offsite);
 int sr_config_validate_backup(const struct sr_config_source *source,
-                               const struct sr_config_backup *offsite, struct sr_err *err);
+                              const struct sr_config_backup *offsite, struct sr_err *err);
 int sr_config_validate_erasure(const struct sr_config_source *source,
                                const struct sr_config *config, struct sr_err *err);
 /* Check everything else. */

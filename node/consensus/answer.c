@@ -44,7 +44,7 @@ struct sr_mailbox *sr_origins_find(const struct sr_origins *origins, uint64_t or
 }
 
 void sr_origins_post_result(const struct sr_origins *origins, uint64_t origin, uint64_t sequence,
-                       enum sr_api_error error, uint64_t index)
+                            enum sr_api_error error, uint64_t index)
 {
     struct sr_mailbox *mailbox = sr_origins_find(origins, origin);
     if (mailbox == NULL) {
@@ -58,7 +58,7 @@ void sr_origins_post_result(const struct sr_origins *origins, uint64_t origin, u
 }
 
 void sr_origins_complete_read(const struct sr_origins *origins, struct sr_read *read,
-                            enum sr_api_error error)
+                              enum sr_api_error error)
 {
     struct sr_mailbox *mailbox = sr_origins_find(origins, read->origin);
     if (mailbox != NULL) {

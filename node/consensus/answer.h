@@ -49,9 +49,9 @@ uint64_t sr_origins_add(struct sr_origins *origins, struct sr_mailbox *mailbox);
 struct sr_mailbox *sr_origins_find(const struct sr_origins *origins, uint64_t origin);
 /* Post an answer without a body to @origin, if it is ours. */
 void sr_origins_post_result(const struct sr_origins *origins, uint64_t origin, uint64_t sequence,
-                       enum sr_api_error error, uint64_t index);
+                            enum sr_api_error error, uint64_t index);
 /* Answer @read, and free it. */
 void sr_origins_complete_read(const struct sr_origins *origins, struct sr_read *read,
-                            enum sr_api_error error);
+                              enum sr_api_error error);
 
 #endif

@@ -322,7 +322,8 @@ static struct entry *entry_new(uint64_t index, const uint8_t *data, size_t size)
     return entry;
 }
 
-void sr_applier_prefetch(struct sr_applier *applier, uint64_t index, const uint8_t *data, size_t size)
+void sr_applier_prefetch(struct sr_applier *applier, uint64_t index, const uint8_t *data,
+                         size_t size)
 {
     if (size <= PREFETCH_BYTES_MAX && sr_mailbox_count(&applier->prefetch_queue) < PREFETCH_MAX &&
         sr_store_wants_prefetch(applier->options.store)) {

@@ -42,7 +42,7 @@ void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
                      enum sr_entry_type type, const uint8_t *data, size_t size);
 /* A hint: the commands in @data go into the log at @index. It may be dropped. The same thread. */
 void sr_applier_prefetch(struct sr_applier *applier, uint64_t index, const uint8_t *data,
-                       size_t size);
+                         size_t size);
 /* How many entries and bytes wait. Any thread. */
 void sr_applier_backlog(const struct sr_applier *applier, size_t *ret_entries, size_t *ret_bytes);
 

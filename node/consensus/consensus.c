@@ -311,7 +311,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
 {
     if (is_write_stalled(consensus)) {
         sr_origins_post_result(consensus->options.origins, proposal->origin, proposal->sequence,
-                          SR_API_NO_LEADER, 0);
+                               SR_API_NO_LEADER, 0);
         sr_proposal_free(proposal);
         return true;
     }

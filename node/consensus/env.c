@@ -81,7 +81,7 @@ static void env_log_submit(void *arg, struct sr_core_op *op)
     for (unsigned i = 0; op->kind == SR_CORE_APPEND && i < op->count; i++) {
         if (op->entries[i].type == RAFT_COMMAND) {
             sr_applier_prefetch(consensus->applier, op->index + i, op->entries[i].buf.base,
-                              op->entries[i].buf.len);
+                                op->entries[i].buf.len);
         }
     }
 }
@@ -138,7 +138,7 @@ static uint64_t env_durable_index(void *arg)
 }
 
 static void env_post_result(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
-                       uint64_t index)
+                            uint64_t index)
 {
     struct sr_consensus *consensus = arg;
     sr_origins_post_result(consensus->options.origins, origin, sequence, error, index);

@@ -13,7 +13,7 @@
 #include "storage/keys/seal.h"
 
 /* How long members that lag are waited for. */
-#define LAG_TIMEOUT_MS    10000
+#define LAG_TIMEOUT_MS 10000
 #define ENTRY_PAUSE_MS 300
 
 bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index)

@@ -59,7 +59,7 @@ struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_memb
 
 /* Whether another member has its address now. Then @member cannot be there any more. */
 static bool is_address_reused(const Strongroom__Membership *membership,
-                         const Strongroom__MemberInfo *member)
+                              const Strongroom__MemberInfo *member)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         if (strcmp(membership->members[i]->peer_address, member->peer_address) == 0) {

@@ -22,7 +22,7 @@ struct sr_consensus_link {
     uint64_t incarnation; /* of its data directory; 0: not known */
     bool is_leaving;      /* not in the record, perhaps in libraft's configuration */
     bool is_learned;      /* only in a newer record, which another member has */
-    bool reports_removed;       /* by its last word, we were removed */
+    bool reports_removed; /* by its last word, we were removed */
 };
 struct sr_consensus_membership {
     uint64_t epoch; /* of the cluster record that it follows; 0: it follows the options */
@@ -129,21 +129,22 @@ void sr_consensus_links_move(struct sr_consensus_membership *membership,
 
 /* record.c, on the loop or before it runs: follow the record that the state has applied. */
 void sr_consensus_membership_init(struct sr_consensus *consensus,
-                              const struct sr_consensus_member *members, size_t count);
+                                  const struct sr_consensus_member *members, size_t count);
 void sr_consensus_membership_sync(struct sr_consensus *consensus);
 /* Tell @member the record as applied. */
 void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member);
 /* @member has told us its cluster record, @from. */
 void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
-                               const Strongroom__Membership *from);
+                                      const Strongroom__Membership *from);
 /* @member says that we were removed (@reports_removed), or accepts our links. */
-void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member, bool reports_removed);
+void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member,
+                                    bool reports_removed);
 void sr_consensus_membership_close(struct sr_consensus *consensus);
 /* At the start: find members that the record does not know yet. */
 void sr_consensus_membership_complete(struct sr_consensus *consensus);
 /* Our own log names @member. Link to it while it is in libraft's configuration. */
 void sr_consensus_membership_learn(struct sr_consensus *consensus,
-                               const Strongroom__MemberInfo *member);
+                                   const Strongroom__MemberInfo *member);
 
 /* unapplied.c: call sr_consensus_membership_learn for each member in the log beyond the state. */
 void sr_consensus_unapplied_read(struct sr_consensus *consensus);

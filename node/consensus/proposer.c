@@ -17,7 +17,7 @@ struct sr_proposer {
     uint64_t origin;
     uint64_t sequence;
     _Atomic(struct sr_consensus *) consensus; /* NULL: not started, or stopped */
-    atomic_uint feature_level;                        /* the cluster's feature level */
+    atomic_uint feature_level;                /* the cluster's feature level */
 };
 
 struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
@@ -74,8 +74,8 @@ static void *unconst(const void *memory)
 }
 
 /* NULL: it is too large. */
-static struct sr_proposal *make_proposal(const struct sr_proposer *proposer, Strongroom__Command *command,
-                                const char *actor)
+static struct sr_proposal *make_proposal(const struct sr_proposer *proposer,
+                                         Strongroom__Command *command, const char *actor)
 {
     command->origin = proposer->origin;
     command->sequence = proposer->sequence;
@@ -158,8 +158,8 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
 }
 
 enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
-                                      const Strongroom__BackupChange *change, const char *actor,
-                                      unsigned timeout_ms)
+                                     const Strongroom__BackupChange *change, const char *actor,
+                                     unsigned timeout_ms)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     if (atomic_load(&proposer->feature_level) < SR_FEATURE_LEVEL_BACKUP) {

@@ -36,8 +36,8 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
 /* The same for the backup catalogue. BACKUP_LEVEL: nothing was proposed, because the cluster's
  * feature level is too low. Some member could not apply the change, and would have to stop. */
 enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
-                                      const Strongroom__BackupChange *change, const char *actor,
-                                      unsigned timeout_ms);
+                                     const Strongroom__BackupChange *change, const char *actor,
+                                     unsigned timeout_ms);
 /* The same for the record of erasures. The caller knows that the feature level allows it. */
 enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
                                       const Strongroom__ErasureChange *change, const char *actor,

@@ -110,10 +110,11 @@ static void update_peers(struct sr_consensus *consensus)
     struct sr_peer_member members[SR_PEERS_MAX];
     membership->rejected_count = sort_removed(consensus);
     for (size_t i = 0; i < membership->link_count; i++) {
-        members[i] = (struct sr_peer_member){.id = membership->links[i].id,
-                                             .name = membership->links[i].name,
-                                             .address = address_of(consensus, &membership->links[i]),
-                                             .incarnation = membership->links[i].incarnation};
+        members[i] =
+            (struct sr_peer_member){.id = membership->links[i].id,
+                                    .name = membership->links[i].name,
+                                    .address = address_of(consensus, &membership->links[i]),
+                                    .incarnation = membership->links[i].incarnation};
     }
     sr_peers_set_members(consensus->peers, members, membership->link_count,
                          (struct sr_peer_removed){membership->removed, membership->rejected_count});
@@ -175,7 +176,7 @@ static void release_links(struct sr_consensus *consensus)
 }
 
 void sr_consensus_membership_learn(struct sr_consensus *consensus,
-                               const Strongroom__MemberInfo *member)
+                                   const Strongroom__MemberInfo *member)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
     if (!sr_consensus_links_has(membership, member->id) && membership->link_count < SR_PEERS_MAX) {
@@ -191,7 +192,8 @@ void sr_consensus_membership_complete(struct sr_consensus *consensus)
     const struct raft_configuration *conf = &sr_core_raft(consensus->core)->configuration;
     bool is_missing = false;
     for (unsigned i = 0; i < conf->n; i++) {
-        is_missing = is_missing || !sr_consensus_links_has(&consensus->membership, conf->servers[i].id);
+        is_missing =
+            is_missing || !sr_consensus_links_has(&consensus->membership, conf->servers[i].id);
     }
     if (is_missing) {
         sr_consensus_unapplied_read(consensus);
@@ -202,14 +204,15 @@ void sr_consensus_membership_complete(struct sr_consensus *consensus)
 static void stop_if_removed(struct sr_consensus *consensus)
 {
     struct sr_err err;
-    if (consensus->membership.is_self_removed && !is_configured(consensus, consensus->options.self)) {
+    if (consensus->membership.is_self_removed &&
+        !is_configured(consensus, consensus->options.self)) {
         sr_err_set(&err, SR_REMOVED, "this member was removed from the cluster");
         sr_consensus_fail(consensus, &err);
     }
 }
 
 void sr_consensus_membership_init(struct sr_consensus *consensus,
-                              const struct sr_consensus_member *members, size_t count)
+                                  const struct sr_consensus_member *members, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         sr_consensus_links_add(&consensus->membership, members[i].id, members[i].name,
@@ -255,7 +258,7 @@ static void broadcast(struct sr_consensus *consensus)
 /* Link to a member that is only in a newer record than ours. We may lack the latest entries, and
  * the leader may be a member that we do not know yet. */
 static bool apply_hint(struct sr_consensus_membership *membership, uint64_t from,
-                    const Strongroom__MemberInfo *member)
+                       const Strongroom__MemberInfo *member)
 {
     if (!sr_is_member(member, false) || is_removed(membership, member->id)) {
         return false;
@@ -273,7 +276,7 @@ static bool apply_hint(struct sr_consensus_membership *membership, uint64_t from
 }
 
 void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
-                               const Strongroom__Membership *from)
+                                      const Strongroom__Membership *from)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
     bool has_new_members = false;
@@ -300,7 +303,8 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
 }
 
 /* Believe a majority of the others only: a single member may lie. */
-void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member, bool reports_removed)
+void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member,
+                                    bool reports_removed)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
     unsigned others = 0;

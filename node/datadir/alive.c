@@ -72,7 +72,8 @@ struct probed {
 };
 
 /* If @address answers, say so. Each address is asked only once. */
-static size_t probe_address(struct probed *probed, const char *address, void (*report)(const char *text))
+static size_t probe_address(struct probed *probed, const char *address,
+                            void (*report)(const char *text))
 {
     char text[512];
     for (size_t i = 0; i < probed->count; i++) {
@@ -92,7 +93,7 @@ static size_t probe_address(struct probed *probed, const char *address, void (*r
 }
 
 static size_t probe_members(struct probed *probed, const struct sr_recovery_source *source,
-                         void (*report)(const char *text))
+                            void (*report)(const char *text))
 {
     Strongroom__Membership *membership = NULL;
     size_t signs = 0;
@@ -106,8 +107,9 @@ static size_t probe_members(struct probed *probed, const struct sr_recovery_sour
     return signs;
 }
 
-size_t sr_recover_detect_live_members(const struct sr_config *config, const struct sr_recovery_source *sources,
-                                size_t count, void (*report)(const char *text))
+size_t sr_recover_detect_live_members(const struct sr_config *config,
+                                      const struct sr_recovery_source *sources, size_t count,
+                                      void (*report)(const char *text))
 {
     struct probed probed = {.count = 0};
     uint64_t now_ms = sr_clock_wall_ms();

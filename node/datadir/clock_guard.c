@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Advances the reference time each second. DIR/clock is plaintext and big-endian: the reference
- * u64, CRC-32 u32. A restart loses up to SAVE_INTERVAL_MS of it, which is well within the tolerance.
+ * u64, CRC-32 u32. A restart loses up to SAVE_INTERVAL_MS of it, which is well within the
+ * tolerance.
  */
 #include "node/datadir/clock_guard.h"
 
@@ -21,10 +22,10 @@
 #include "base/log.h"
 #include "base/thread.h"
 
-#define NS_PER_MS     UINT64_C(1000000)
-#define TICK_MS       UINT64_C(1000)
+#define NS_PER_MS        UINT64_C(1000000)
+#define TICK_MS          UINT64_C(1000)
 #define SAVE_INTERVAL_MS UINT64_C(300000)
-#define FILE_BYTES    12
+#define FILE_BYTES       12
 
 struct sr_clock_guard {
     char path[PATH_MAX + 8];

@@ -24,14 +24,14 @@
 
 struct sr_create {
     struct sr_config *config;
-    const struct sr_destination *dest;  /* its final place */
-    char path[PATH_MAX];           /* the work directory where it is made */
-    uint64_t cluster_id;           /* drawn */
-    uint64_t member_id;            /* likewise */
-    struct sr_audit_origin origin; /* a "restore" by this process; the caller may amend it */
+    const struct sr_destination *dest; /* its final place */
+    char path[PATH_MAX];               /* the work directory where it is made */
+    uint64_t cluster_id;               /* drawn */
+    uint64_t member_id;                /* likewise */
+    struct sr_audit_origin origin;     /* a "restore" by this process; the caller may amend it */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */
-    struct sr_buf membership;        /* the cluster record, packed; empty: the first leader makes it */
+    struct sr_buf membership;    /* the cluster record, packed; empty: the first leader makes it */
 };
 
 /* Begin in place->work/new, which must not exist. @previous is the record of the old cluster; NULL:
@@ -44,7 +44,8 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);
 /* The state is complete: record its origin in the audit log, add a log that fits it, and move all
  * of it into place. @ret_point: where the node will start, without the configuration. */
-int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err);
+int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
+                     struct sr_err *err);
 /* If it is unfinished, it stays in place->work. */
 void sr_create_close(struct sr_create *create);
 

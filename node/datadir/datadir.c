@@ -197,7 +197,8 @@ static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, 
     /* Otherwise a directory that loses its data could start again under the same incarnation. */
     status = status == SR_OK ? sr_bootstrap_file_remove(dir->path, err) : status;
     if (status == SR_OK) {
-        status = sr_keyring_unlock(path, master_keys, dir->cluster_id, dir->member_id, &dir->keyring, err);
+        status = sr_keyring_unlock(path, master_keys, dir->cluster_id, dir->member_id,
+                                   &dir->keyring, err);
     }
     sr_master_keys_free(master_keys);
     return status;

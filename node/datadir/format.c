@@ -20,10 +20,10 @@
 /* The value of the field "removed". The first versions wrote 1, even if only one other member had
  * said so. So 1 does not count. */
 #define REMOVED_PERMANENTLY 2
-#define FORMAT_NUMBER    1
-#define FORMAT_TEXT_MAX  1024
-#define NAME_FIELD       "\ncluster_name="
-#define CHECKSUM_LINE    "crc32=%08" PRIx32
+#define FORMAT_NUMBER       1
+#define FORMAT_TEXT_MAX     1024
+#define NAME_FIELD          "\ncluster_name="
+#define CHECKSUM_LINE       "crc32=%08" PRIx32
 
 int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
 {
@@ -124,7 +124,8 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
                           ", written by a newer version; this one knows up to %d",
                           dir->path, format, FORMAT_NUMBER);
     }
-    if (!is_checksum_valid(text) || format < 1 || !read_field(text, "compatible", 16, &dir->compatible) ||
+    if (!is_checksum_valid(text) || format < 1 ||
+        !read_field(text, "compatible", 16, &dir->compatible) ||
         !read_field(text, "incompatible", 16, &incompatible) ||
         !read_field(text, "cluster", 16, &dir->cluster_id) ||
         !read_field(text, "member", 16, &dir->member_id) ||

@@ -19,8 +19,8 @@ static int check_space(struct sr_restore *restore, struct sr_err *err)
     uint64_t reserve = restore->config->storage.disk_reserve_bytes;
     uint64_t needed_bytes = 0;
     uint64_t free_bytes = 0;
-    int status =
-        sr_fetch_space(restore->fetch, plan->steps, plan->step_count, &needed_bytes, &free_bytes, err);
+    int status = sr_fetch_space(restore->fetch, plan->steps, plan->step_count, &needed_bytes,
+                                &free_bytes, err);
     if (status == SR_OK && needed_bytes + reserve > free_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
                           "%s: %" PRIu64 " MiB are to be fetched, %" PRIu64

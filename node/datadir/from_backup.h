@@ -28,7 +28,7 @@ struct sr_restore {
     const struct sr_archive_keyring *keys;
     struct sr_subject_source subjects;
     const struct sr_destination *dest; /* of data_dir */
-    int64_t bump;                 /* added to the revision; 0: nothing */
+    int64_t bump;                      /* added to the revision; 0: nothing */
     /* For sr_fetch_all.progress and sr_stage.progress. */
     void (*fetched)(void *arg, size_t completed, uint64_t bytes);
     void (*staged)(void *arg, size_t number, uint64_t bytes);

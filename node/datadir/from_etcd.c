@@ -7,8 +7,8 @@
 #include "node/datadir/create.h"
 
 int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *dest, int fd,
-                      bool without_digest, int64_t bump, struct sr_from_etcd *ret,
-                      struct sr_err *err)
+                        bool without_digest, int64_t bump, struct sr_from_etcd *ret,
+                        struct sr_err *err)
 {
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_from_etcd created = {0};

@@ -20,7 +20,7 @@ struct sr_from_etcd {
  * before it is compacted. place->work exists. The ids and members of @config are replaced. Blocks.
  * SR_EXISTS, and the errors of sr_import_run. */
 int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *dest, int fd,
-                      bool without_digest, int64_t bump, struct sr_from_etcd *ret,
-                      struct sr_err *err);
+                        bool without_digest, int64_t bump, struct sr_from_etcd *ret,
+                        struct sr_err *err);
 
 #endif

@@ -10,7 +10,7 @@
 #include "storage/state/cluster.h"
 
 static int copy_chunks(struct sr_snapshot_reader *reader, struct sr_snapshot_writer *writer,
-                struct sr_err *err)
+                       struct sr_err *err)
 {
     struct sr_snapshot_chunk chunk;
     int status = sr_snapshot_reader_next(reader, &chunk, err);
@@ -46,7 +46,8 @@ static int make_state(const struct sr_create *create, const struct sr_recovery_s
 }
 
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
-                    const struct sr_destination *dest, struct sr_recovered *ret, struct sr_err *err)
+                      const struct sr_destination *dest, struct sr_recovered *ret,
+                      struct sr_err *err)
 {
     Strongroom__Membership *previous = NULL;
     struct sr_create create = {.dir = {.lock_fd = -1}};

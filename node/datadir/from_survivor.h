@@ -17,8 +17,9 @@
 /* Look for signs that a member of the old cluster is alive. Such a sign is a survivor's file that
  * changed in the last minute, or a member's address that answers. Addresses come from the cluster
  * record and from @config. @report gets a sentence for each sign. Returns how many there are. */
-size_t sr_recover_detect_live_members(const struct sr_config *config, const struct sr_recovery_source *sources,
-                                size_t count, void (*report)(const char *text));
+size_t sr_recover_detect_live_members(const struct sr_config *config,
+                                      const struct sr_recovery_source *sources, size_t count,
+                                      void (*report)(const char *text));
 
 struct sr_recovered {
     uint64_t cluster_id;
@@ -32,6 +33,7 @@ struct sr_recovered {
  * of
  * @config are replaced. SR_EXISTS, and errors of the storage. */
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
-                    const struct sr_destination *dest, struct sr_recovered *ret, struct sr_err *err);
+                      const struct sr_destination *dest, struct sr_recovered *ret,
+                      struct sr_err *err);
 
 #endif

@@ -295,7 +295,7 @@ static int install(struct installation *installation, struct sr_err *err)
         return status;
     }
     return is_log_ahead ? reject_snapshot(installation, "the log is ahead of it", err)
-                  : activate(installation, staged, err);
+                        : activate(installation, staged, err);
 }
 
 /* Remove what was staged long ago and never completed. */

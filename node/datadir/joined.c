@@ -147,7 +147,7 @@ static void copy_member(struct sr_config_member *to, const Strongroom__MemberInf
 }
 
 int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joined,
-                   struct sr_err *err)
+                    struct sr_err *err)
 {
     const struct sr_config_member *own = sr_config_self(config);
     if (strcmp(find_member(joined, joined->member_id)->name, config->name) != 0) {

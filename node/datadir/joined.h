@@ -19,6 +19,6 @@ int sr_joined_read(const char *dir, Strongroom__JoinReply **ret, struct sr_err *
 int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct sr_err *err);
 /* Put ids and members into @config. SR_REJECTED: @joined is that of a member with another name. */
 int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joined,
-                   struct sr_err *err);
+                    struct sr_err *err);
 
 #endif

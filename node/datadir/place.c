@@ -18,9 +18,9 @@
 #include "base/file.h"
 
 /* On a mounted disk, directories with this prefix hold what was moved aside. */
-#define ASIDE_PREFIX    "before."
-#define LINKS_MAX 40
-#define DEPTH_MAX 8 /* more than a data directory has */
+#define ASIDE_PREFIX "before."
+#define LINKS_MAX    40
+#define DEPTH_MAX    8 /* more than a data directory has */
 
 static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
 {
@@ -111,7 +111,7 @@ static void find_owner(struct sr_destination *dest, const char *master_key_file)
 }
 
 int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *operation,
-                  struct sr_destination *ret, struct sr_err *err)
+                           struct sr_destination *ret, struct sr_err *err)
 {
     if (snprintf(ret->path, sizeof(ret->path), "%s", data_dir) >= (int)sizeof(ret->path)) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
@@ -134,16 +134,16 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
 static bool is_ignored(const struct sr_destination *dest, const char *name)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
-           (dest->is_mount &&
-            (strcmp(name, "lost+found") == 0 || strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
-             strcmp(name, strrchr(dest->work, '/') + 1) == 0));
+           (dest->is_mount && (strcmp(name, "lost+found") == 0 ||
+                               strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
+                               strcmp(name, strrchr(dest->work, '/') + 1) == 0));
 }
 
 /* Call @call for each entry of @dir, except those of the file system and our own. */
 static int for_each_entry(const struct sr_destination *dest, const char *dir,
-                int (*call)(const struct sr_destination *dest, const char *dir, const char *name,
-                            void *arg, struct sr_err *err),
-                void *arg, struct sr_err *err)
+                          int (*call)(const struct sr_destination *dest, const char *dir,
+                                      const char *name, void *arg, struct sr_err *err),
+                          void *arg, struct sr_err *err)
 {
     int status = SR_OK;
     DIR *stream = opendir(dir);
@@ -162,8 +162,8 @@ static int for_each_entry(const struct sr_destination *dest, const char *dir,
                                           : status;
 }
 
-static int reject_entry(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
-                       struct sr_err *err)
+static int reject_entry(const struct sr_destination *dest, const char *dir, const char *name,
+                        void *arg, struct sr_err *err)
 {
     (void)arg;
     (void)dir;
@@ -188,7 +188,8 @@ static bool is_safe_to_chown(const struct stat *info)
 
 static int chown_children(int dir_fd, const struct sr_destination *dest, unsigned depth);
 
-static int chown_entry(int dir_fd, const char *name, const struct sr_destination *dest, unsigned depth)
+static int chown_entry(int dir_fd, const char *name, const struct sr_destination *dest,
+                       unsigned depth)
 {
     struct stat info;
     int failed = 0;
@@ -253,7 +254,7 @@ static int move_one(const struct sr_destination *dest, const char *dir, const ch
 }
 
 static int move_except_format(const struct sr_destination *dest, const char *dir, const char *name,
-                           void *arg, struct sr_err *err)
+                              void *arg, struct sr_err *err)
 {
     return strcmp(name, "format") == 0 ? SR_OK : move_one(dest, dir, name, arg, err);
 }
@@ -288,8 +289,8 @@ int sr_destination_install(const struct sr_destination *dest, const char *from, 
     return sr_file_sync_parent(dest->path, err);
 }
 
-static int stop_at_first(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
-                         struct sr_err *err)
+static int stop_at_first(const struct sr_destination *dest, const char *dir, const char *name,
+                         void *arg, struct sr_err *err)
 {
     (void)dest;
     (void)dir;
@@ -299,7 +300,8 @@ static int stop_at_first(const struct sr_destination *dest, const char *dir, con
     return SR_OK;
 }
 
-int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX], struct sr_err *err)
+int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX],
+                              struct sr_err *err)
 {
     char stamp[32];
     struct tm utc;

@@ -27,10 +27,10 @@ struct sr_destination {
     mode_t mode;
 };
 
-/* Find out all this for @data_dir. @operation is part of the name of the work directory. SR_INVALID:
- * the path is too long, or its links form a circle. */
+/* Find out all this for @data_dir. @operation is part of the name of the work directory.
+ * SR_INVALID: the path is too long, or its links form a circle. */
 int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *operation,
-                  struct sr_destination *ret, struct sr_err *err);
+                           struct sr_destination *ret, struct sr_err *err);
 /* Whether a new data directory can go there. The place must be missing or empty. Only place->work
  * and what a file system makes by itself may be in it. SR_EXISTS, SR_IO. */
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err);
@@ -39,7 +39,8 @@ int sr_destination_check(const struct sr_destination *dest, struct sr_err *err);
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err);
 /* Move aside what is there, on the same disk. @ret is its new path; "": there was nothing.
  * SR_EXISTS, SR_IO. */
-int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX], struct sr_err *err);
+int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX],
+                              struct sr_err *err);
 /* Make the directory if it is missing. */
 int sr_destination_create(const struct sr_destination *dest, struct sr_err *err);
 /* Give @path and all below it to the owner of the place. Only root can: for others this does

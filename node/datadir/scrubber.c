@@ -17,12 +17,12 @@
 #include "node/datadir/scrub_file.h"
 #include "node/datadir/suspect.h"
 
-#define NICE            10
-#define NS_PER_MS       UINT64_C(1000000)
-#define NS_PER_S        (1000 * NS_PER_MS)
-#define BATCH_BYTES_MAX (UINT64_C(1) << 20)
-#define SAVE_INTERVAL_NS   (10 * NS_PER_S)
-#define RETRY_NS        (100 * NS_PER_MS)
+#define NICE             10
+#define NS_PER_MS        UINT64_C(1000000)
+#define NS_PER_S         (1000 * NS_PER_MS)
+#define BATCH_BYTES_MAX  (UINT64_C(1) << 20)
+#define SAVE_INTERVAL_NS (10 * NS_PER_S)
+#define RETRY_NS         (100 * NS_PER_MS)
 /* How often to look whether a pass is due. A node that has just started catches up meanwhile. */
 #define POLL_INTERVAL_MS UINT64_C(60000)
 
@@ -51,8 +51,8 @@ static bool sleep_until(struct sr_scrubber *scrubber, uint64_t until_ns)
 static void report(struct sr_scrubber *scrubber, uint64_t bytes)
 {
     const struct sr_scrub_progress *progress = &scrubber->progress;
-    sr_scrub_update_metrics(scrubber->options.store, progress->is_running ? &progress->store : NULL, bytes,
-                    progress->completed_ms);
+    sr_scrub_update_metrics(scrubber->options.store, progress->is_running ? &progress->store : NULL,
+                            bytes, progress->completed_ms);
 }
 
 static uint64_t poll_interval_ns(const struct sr_scrubber *scrubber)
@@ -69,7 +69,7 @@ static bool wait_until_due(struct sr_scrubber *scrubber)
            sleep_until(scrubber, sr_clock_monotonic_ns() + poll_interval_ns(scrubber))) {
         uint64_t now_ms = sr_clock_wall_ms();
         progress->is_running = now_ms < progress->completed_ms ||
-                         now_ms - progress->completed_ms >= scrubber->interval_ms;
+                               now_ms - progress->completed_ms >= scrubber->interval_ms;
     }
     return progress->is_running;
 }
@@ -88,7 +88,7 @@ static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err
     }
     uint64_t share = scrubber->bytes_per_second / 8;
     int status = sr_scrub_step(options->store, &progress->store,
-                                share < BATCH_BYTES_MAX ? share : BATCH_BYTES_MAX, ret_bytes, err);
+                               share < BATCH_BYTES_MAX ? share : BATCH_BYTES_MAX, ret_bytes, err);
     if (status == SR_OK) {
         progress->log_below = UINT64_MAX;
     }
@@ -113,7 +113,8 @@ static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
             save_ns = started_ns + SAVE_INTERVAL_NS;
         }
         report(scrubber, bytes);
-        next_ns = started_ns + (should_retry ? RETRY_NS : bytes * NS_PER_S / scrubber->bytes_per_second);
+        next_ns =
+            started_ns + (should_retry ? RETRY_NS : bytes * NS_PER_S / scrubber->bytes_per_second);
     }
     return SR_AGAIN;
 }

@@ -156,7 +156,7 @@ static int scan_log(struct sr_recovery_source *source, struct sr_err *err)
 
 /* @copy is NULL: open it in place. */
 static int open_source(const char *dir, struct sr_master_key_source master_key, const char *copy,
-                         struct sr_recovery_source *ret, struct sr_err *err)
+                       struct sr_recovery_source *ret, struct sr_err *err)
 {
     *ret = (struct sr_recovery_source){.dir = dir, .master_key = master_key, .lock_fd = -1};
     int size = snprintf(ret->copy, sizeof(ret->copy), "%s", copy == NULL ? dir : copy);
@@ -183,14 +183,14 @@ static int open_source(const char *dir, struct sr_master_key_source master_key, 
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", dir);
 }
 
-int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key, const char *copy,
-                     struct sr_recovery_source *ret, struct sr_err *err)
+int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key,
+                            const char *copy, struct sr_recovery_source *ret, struct sr_err *err)
 {
     return open_source(dir, master_key, copy, ret, err);
 }
 
-int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key, struct sr_recovery_source *ret,
-                              struct sr_err *err)
+int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key,
+                                     struct sr_recovery_source *ret, struct sr_err *err)
 {
     return open_source(dir, master_key, NULL, ret, err);
 }
@@ -206,7 +206,8 @@ void sr_recovery_source_close(struct sr_recovery_source *source)
     *source = (struct sr_recovery_source){.lock_fd = -1};
 }
 
-const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recovery_source *sources, size_t count)
+const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recovery_source *sources,
+                                                         size_t count)
 {
     const struct sr_recovery_source *best = &sources[0];
     for (size_t i = 1; i < count; i++) {
@@ -224,7 +225,7 @@ const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recover
 
 int sr_recovery_source_replay(struct sr_recovery_source *source, struct sr_err *err)
 {
-    int status = sr_entries_replay(source->store, source->log, source->log_state.last_index,
-                                   true, err);
+    int status =
+        sr_entries_replay(source->store, source->log, source->log_state.last_index, true, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s: apply its log", source->dir);
 }

@@ -13,9 +13,9 @@
 #include "storage/raftlog/raftlog.h"
 
 struct sr_recovery_source {
-    const char *dir;          /* its data directory; borrowed */
+    const char *dir;                        /* its data directory; borrowed */
     struct sr_master_key_source master_key; /* its master key; borrowed */
-    int lock_fd;              /* the lock of the original, which we hold; -1: none */
+    int lock_fd;                            /* the lock of the original, which we hold; -1: none */
     char copy[PATH_MAX];
     struct sr_keyring *keyring;
     struct sr_store *store; /* of the copy; so is the log */
@@ -33,18 +33,19 @@ struct sr_recovery_source {
 /* Lock @dir, so that no node starts on it. Copy it to @copy, which must not exist, and open the
  * copy. Close @ret in any case, also after an error. SR_REJECTED: a node runs on it. SR_KEY,
  * SR_CORRUPT, SR_IO, SR_NO_SPACE. */
-int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key, const char *copy,
-                     struct sr_recovery_source *ret, struct sr_err *err);
+int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key,
+                            const char *copy, struct sr_recovery_source *ret, struct sr_err *err);
 /* The same without a copy. This changes the directory as a start of the node would: a torn end of
  * the log is cut off. */
-int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key, struct sr_recovery_source *ret,
-                              struct sr_err *err);
+int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key,
+                                     struct sr_recovery_source *ret, struct sr_err *err);
 /* The copy stays on disk. */
 void sr_recovery_source_close(struct sr_recovery_source *source);
 
 /* The survivor whose log would win an election: its last entry has the latest term. If several have
  * that term, the longest log wins. */
-const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recovery_source *sources, size_t count);
+const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recovery_source *sources,
+                                                         size_t count);
 
 /* Apply all entries of the log that the state does not have yet, and make them durable. Nobody
  * knows any more which of them were committed. All are applied, since any may have been

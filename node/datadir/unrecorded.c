@@ -43,7 +43,7 @@ static int append(int fd, bool is_essential, const struct event *event, struct s
 }
 
 int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *operation,
-                      const char *detail, struct sr_err *err)
+                       const char *detail, struct sr_err *err)
 {
     char path[PATH_MAX];
     struct event event = {0};
@@ -80,8 +80,8 @@ static int read_next(const char *path, struct event *ret)
 }
 
 bool sr_audit_spool_drain(const char *data_dir,
-                         bool (*record)(void *arg, const char *operation, const char *detail),
-                         void *arg)
+                          bool (*record)(void *arg, const char *operation, const char *detail),
+                          void *arg)
 {
     char path[PATH_MAX];
     struct event event = {0};

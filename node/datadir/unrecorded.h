@@ -11,12 +11,12 @@
 /* Add an event, whose @operation begins with "node.", and sync it. Unless it @is_essential,
  * SR_LIMIT while many wait. SR_IO, SR_NO_SPACE. */
 int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *operation,
-                      const char *detail, struct sr_err *err);
+                       const char *detail, struct sr_err *err);
 /* Give the events to @record in their order, until that returns false. True: none is left. After a
  * crash some may come again. One thread only, and one directory in a process. */
 bool sr_audit_spool_drain(const char *data_dir,
-                         bool (*record)(void *arg, const char *operation, const char *detail),
-                         void *arg);
+                          bool (*record)(void *arg, const char *operation, const char *detail),
+                          void *arg);
 
 #define SR_AUDIT_SPOOL_TIME_BYTES 32
 /* "at 2027-01-31T12:00:00Z", for a detail: its entry may be much later. Returns @out. */

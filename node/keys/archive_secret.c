@@ -35,8 +35,9 @@ int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *
     return status;
 }
 
-static int propose_new_secret(struct sr_rotation *rotation, const Strongroom__BackupCatalog *catalog,
-                  const char *actor, struct sr_err *err)
+static int propose_new_secret(struct sr_rotation *rotation,
+                              const Strongroom__BackupCatalog *catalog, const char *actor,
+                              struct sr_err *err)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
     struct sr_backup_secret *secret = NULL;

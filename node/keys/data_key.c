@@ -12,15 +12,16 @@
 
 #include "node/keys/internal.h"
 
-#define RETRY_MS 3000
-#define LAG_WAIT_MS_MAX  ((uint64_t)10 * 60 * 1000)
+#define RETRY_MS        3000
+#define LAG_WAIT_MS_MAX ((uint64_t)10 * 60 * 1000)
 
 static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
                           const char *actor, struct sr_err *err)
 {
     struct sr_master_keys *master_keys = NULL;
     int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
-    status = status == SR_OK ? sr_rotation_write(rotation, master_keys, change, actor, err) : status;
+    status =
+        status == SR_OK ? sr_rotation_write(rotation, master_keys, change, actor, err) : status;
     sr_master_keys_free(master_keys);
     return status;
 }
@@ -105,8 +106,9 @@ int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
         return SR_OK;
     }
     int status = update_copy(rotation, err);
-    return status == SR_OK && is_current(rotation, rotation->reencrypt.copy) ? acquire_restart_lock(rotation, err)
-                                                                          : status;
+    return status == SR_OK && is_current(rotation, rotation->reencrypt.copy)
+               ? acquire_restart_lock(rotation, err)
+               : status;
 }
 
 /* ---- The log ---- */

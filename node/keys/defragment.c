@@ -63,9 +63,10 @@ static void finish(struct sr_rotation *rotation, const struct sr_err *result)
 {
     struct sr_defragment_queue *queue = rotation->options.defragment;
     /* A restart also serves the requests that arrived during the copy. */
-    sr_defragment_finish(
-        queue, rotation->is_reencrypted ? sr_defragment_pending(queue) : rotation->defragment.number,
-        result);
+    sr_defragment_finish(queue,
+                         rotation->is_reencrypted ? sr_defragment_pending(queue)
+                                                  : rotation->defragment.number,
+                         result);
     rotation->defragment = (struct sr_defragment_run){0};
     for (int ms = 0;
          rotation->is_reencrypted && ms < RESPONSE_WAIT_MS && atomic_load(&queue->waiters) > 0;

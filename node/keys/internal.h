@@ -14,8 +14,8 @@ struct sr_rotation {
     pthread_t thread;
     atomic_bool stop;
     uint64_t started_ms;
-    _Atomic uint64_t serving_since_ms;          /* since when the node serves; 0: not yet */
-    pthread_mutex_t rotate_mutex;            /* held while a key changes, which may take long */
+    _Atomic uint64_t serving_since_ms;   /* since when the node serves; 0: not yet */
+    pthread_mutex_t rotate_mutex;        /* held while a key changes, which may take long */
     _Atomic uint64_t rewrapped_until_ms; /* see master_key.c */
     _Atomic uint64_t uses_offset;        /* see uses.c */
 
@@ -26,10 +26,10 @@ struct sr_rotation {
 
     /* The thread's own. */
     struct sr_reencrypt reencrypt;
-    bool is_reencrypted;       /* and the node was told */
-    uint64_t truncate_index;  /* former keys have sealed the log up to here */
-    uint64_t lock_epoch;    /* of the cluster record, when it was last looked at */
-    uint64_t lock_since_ms; /* since when it has that epoch */
+    bool is_reencrypted;     /* and the node was told */
+    uint64_t truncate_index; /* former keys have sealed the log up to here */
+    uint64_t lock_epoch;     /* of the cluster record, when it was last looked at */
+    uint64_t lock_since_ms;  /* since when it has that epoch */
     bool has_restart_lock;
     uint64_t retry_after_ms; /* the lock is not requested before this, because of: */
     struct sr_err rejection;
@@ -54,7 +54,8 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
 int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err);
 /* Ask the source for the master keys. SR_KEY: also if none of them wraps the keyring. Free @ret in
  * any case. This and the next need `changing`. */
-int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err);
+int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
+                                struct sr_err *err);
 int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys *master_keys,
                       enum sr_keyring_change change, const char *actor, struct sr_err *err);
 /* Fails as sr_rotation_get_master_keys. Takes `changing`. */

@@ -46,7 +46,8 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
     struct sr_master_key_source source = sr_config_master_key(config);
     struct sr_keyring_metadata info;
     sr_keyring_metadata(rotation->options.dir->keyring, &info);
-    struct sr_key_info *key = add_key(list, SR_MASTER_KEY, sr_master_key_setting(&source), &info.master_key);
+    struct sr_key_info *key =
+        add_key(list, SR_MASTER_KEY, sr_master_key_setting(&source), &info.master_key);
     key->due_ms = due_at(key->created_ms, config->keys.master_age_ms);
     key->blocker = list->blockers[SR_MASTER_KEY].text;
 
@@ -66,8 +67,9 @@ static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list
 {
     Strongroom__BackupCatalog *catalog = NULL;
     if (sr_store_catalog(rotation->options.store, &catalog, NULL) == SR_OK && catalog->epoch > 0) {
-        struct sr_key_info *key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster",
-                                          &(struct sr_key_metadata){.since_ms = catalog->secret_created_ms});
+        struct sr_key_info *key =
+            add_key(list, SR_BACKUP_SECRET_KEY, "cluster",
+                    &(struct sr_key_metadata){.since_ms = catalog->secret_created_ms});
         sr_fingerprint(catalog->public_key.data, key->fingerprint);
         key->due_ms = due_at(key->created_ms, rotation->config->keys.archive_age_ms);
         key->uses = sr_backup_secret_uses(catalog);
@@ -99,8 +101,8 @@ struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation)
 bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
 {
     const struct sr_config *config = rotation->config;
-    uint64_t uses_max =
-        kind == SR_DATA_KEY ? apply_jitter(rotation, config->keys.data_uses) : config->keys.archive_uses;
+    uint64_t uses_max = kind == SR_DATA_KEY ? apply_jitter(rotation, config->keys.data_uses)
+                                            : config->keys.archive_uses;
     struct sr_key_list *list = sr_alloc(sizeof(*list));
     bool is_due = false;
     list->count = 0;

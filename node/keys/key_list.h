@@ -8,7 +8,13 @@
 #include "proto/limits.h"
 #include "storage/keys/archive_key.h"
 
-enum sr_key_kind { SR_MASTER_KEY, SR_DATA_KEY, SR_BACKUP_SECRET_KEY, SR_RECOVERY_KEY, SR_KEY_KINDS };
+enum sr_key_kind {
+    SR_MASTER_KEY,
+    SR_DATA_KEY,
+    SR_BACKUP_SECRET_KEY,
+    SR_RECOVERY_KEY,
+    SR_KEY_KINDS
+};
 
 static inline const char *sr_key_kind_name(enum sr_key_kind kind)
 {
@@ -30,7 +36,8 @@ struct sr_key_info {
     const char *blocker; /* NULL or empty: none */
 };
 
-#define SR_KEYS_LISTED_MAX (2 + SR_DATA_KEYS_MAX + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
+#define SR_KEYS_LISTED_MAX                                                                         \
+    (2 + SR_DATA_KEYS_MAX + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
 
 struct sr_key_list {
     const char *node;

@@ -10,13 +10,15 @@
 
 #define DAY_MS UINT64_C(86400000)
 
-static int fetch_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err)
+static int fetch_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
+                             struct sr_err *err)
 {
     struct sr_master_key_source source = sr_config_master_key(rotation->config);
     return sr_master_keys_load(&source, &rotation->stop, ret, err);
 }
 
-int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err)
+int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
+                                struct sr_err *err)
 {
     size_t position = 0;
     int status = fetch_master_keys(rotation, ret, err);
@@ -113,7 +115,8 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
     size_t position = 0;
     int status = fetch_master_keys(rotation, &master_keys, err);
     if (status == SR_OK &&
-        sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err) == SR_OK &&
+        sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err) ==
+            SR_OK &&
         position == 0) {
         status = handle_unchanged_key(rotation, actor, err);
     } else if (status == SR_OK) {

@@ -32,9 +32,10 @@
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
 /* A reader's time is limited. A copy is fast enough to need at most half of it. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
-#define CATCH_UP_NS_MAX    (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
+#define CATCH_UP_NS_MAX  (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 
-static const char *path_of(const struct sr_reencrypt *reencrypt, const char *below, char out[PATH_BYTES])
+static const char *path_of(const struct sr_reencrypt *reencrypt, const char *below,
+                           char out[PATH_BYTES])
 {
     (void)snprintf(out, PATH_BYTES, "%s/reseal%s", reencrypt->dir->path, below);
     return out;
@@ -102,7 +103,7 @@ static int copy_chunks(struct copy_job *copy_job, struct sr_snapshot_writer *wri
             status = sr_clock_sleep(100, copy_job->reencrypt->stop) ? SR_OK : status;
         } else if (status == SR_OK) {
             status = pace(copy_job, chunk.data.size) ? sr_snapshot_writer_put(writer, &chunk, err)
-                                                    : sr_err_set(err, SR_CLOSED, "the node stops");
+                                                     : sr_err_set(err, SR_CLOSED, "the node stops");
         }
     }
     sr_snapshot_reader_close(reader);
@@ -150,7 +151,8 @@ static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_o
     return number == 0 ? copy_job.status : sr_err_errno(err, SR_AGAIN, number, "start a thread");
 }
 
-int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config, struct sr_err *err)
+int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config,
+                      struct sr_err *err)
 {
     char path[PATH_BYTES];
     struct sr_store_options options = {
@@ -185,7 +187,8 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
     int status = make_workdir(reencrypt, err);
     if (status == SR_OK) {
-        status = copy_snapshot(reencrypt, &options, bytes, config->keys.reseal_bytes_per_second, err);
+        status =
+            copy_snapshot(reencrypt, &options, bytes, config->keys.reseal_bytes_per_second, err);
     }
     return status == SR_OK ? sr_store_open(&options, &reencrypt->copy, err) : status;
 }
@@ -220,16 +223,16 @@ static void throttle(const struct sr_reencrypt *reencrypt, struct catch_up *catc
 int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     struct catch_up catch_up = {.copy_index = sr_store_applied_index(reencrypt->copy),
-                                  .state_index = sr_store_applied_index(reencrypt->store),
-                                  .started_ns = sr_clock_monotonic_ns()};
+                                .state_index = sr_store_applied_index(reencrypt->store),
+                                .started_ns = sr_clock_monotonic_ns()};
     uint64_t until_ns = catch_up.started_ns + CATCH_UP_NS_MAX;
     while (!atomic_load(reencrypt->stop)) {
         uint64_t now_ns = sr_clock_monotonic_ns();
         uint64_t applied = sr_store_applied_index(reencrypt->store);
         uint64_t last = sr_store_applied_index(reencrypt->copy) + BATCH_ENTRIES;
         bool durably = now_ns - reencrypt->flushed_ns > SR_FLUSH_INTERVAL_MS * MS_NS;
-        int status = sr_entries_replay(reencrypt->copy, reencrypt->log, last < applied ? last : applied,
-                                       durably, err);
+        int status = sr_entries_replay(reencrypt->copy, reencrypt->log,
+                                       last < applied ? last : applied, durably, err);
         if (status != SR_OK) {
             return status;
         }
@@ -318,8 +321,8 @@ int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char path[PATH_BYTES];
     path_of(reencrypt, "/state", path);
-    int status = sr_entries_replay(reencrypt->copy, reencrypt->log, sr_store_applied_index(reencrypt->store),
-                                   true, err);
+    int status = sr_entries_replay(reencrypt->copy, reencrypt->log,
+                                   sr_store_applied_index(reencrypt->store), true, err);
     status = status == SR_OK ? compare(reencrypt, err) : status;
     close_copy(reencrypt);
     /* What is left of a member's snapshot may need the old key. */

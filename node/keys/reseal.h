@@ -32,7 +32,8 @@ struct sr_reencrypt {
 
 /* Make the copy, and hold the log for it. SR_NO_SPACE: the disk has no room for a second state.
  * After an error of this or the next function, discard the copy. */
-int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config, struct sr_err *err);
+int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config,
+                      struct sr_err *err);
 /* Apply the log to the copy, until it is close behind the state. */
 int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err);
 /* Remove DIR/reseal, if it is there, and hold the log no longer. */

@@ -35,7 +35,7 @@ int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err)
 
 /* Note what keeps keys of @kind from changing, and log it once. */
 static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int status,
-                         const struct sr_err *err)
+                        const struct sr_err *err)
 {
     pthread_mutex_lock(&rotation->mutex);
     bool is_new = status != SR_OK && strcmp(rotation->blockers[kind].text, err->text) != 0;
@@ -88,7 +88,7 @@ static int maintain_data_key(struct sr_rotation *rotation, struct sr_err *err)
     struct sr_keyring_metadata info;
     sr_keyring_metadata(rotation->options.dir->keyring, &info);
     return info.count > 1 ? sr_data_key_step(rotation, err)
-                           : rotate_if_due(rotation, SR_DATA_KEY, err);
+                          : rotate_if_due(rotation, SR_DATA_KEY, err);
 }
 
 static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *err)
@@ -140,11 +140,12 @@ static void save_uses(struct sr_rotation *rotation)
 static void *rotation_main(void *arg)
 {
     struct sr_rotation *rotation = arg;
-    struct task tasks[] = {[SR_MASTER_KEY] = {.run = sr_master_key_maintain, .interval_ms = SECOND_MS},
-                            [SR_DATA_KEY] = {.run = maintain_data_key,
-                                             .pause_ms = PAUSE_MS_MAX,
-                                             .done_ms = rotation->started_ms},
-                            [SR_BACKUP_SECRET_KEY] = {.run = maintain_backup_secret, .interval_ms = SECOND_MS}};
+    struct task tasks[] = {
+        [SR_MASTER_KEY] = {.run = sr_master_key_maintain, .interval_ms = SECOND_MS},
+        [SR_DATA_KEY] = {.run = maintain_data_key,
+                         .pause_ms = PAUSE_MS_MAX,
+                         .done_ms = rotation->started_ms},
+        [SR_BACKUP_SECRET_KEY] = {.run = maintain_backup_secret, .interval_ms = SECOND_MS}};
     uint64_t saved_ms = rotation->started_ms;
     struct sr_err err;
     (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step meets an error again */
@@ -179,10 +180,10 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     rotation->started_ms = sr_rotation_now_ms();
     rotation->truncate_index = sr_raftlog_last_retired_key_index(options->log);
     rotation->reencrypt = (struct sr_reencrypt){.dir = options->dir,
-                                          .store = options->store,
-                                          .log = options->log,
-                                          .consensus = options->consensus,
-                                          .stop = &rotation->stop};
+                                                .store = options->store,
+                                                .log = options->log,
+                                                .consensus = options->consensus,
+                                                .stop = &rotation->stop};
     pthread_mutex_init(&rotation->rotate_mutex, NULL);
     pthread_mutex_init(&rotation->mutex, NULL);
     sr_rotation_configure(rotation, config);

@@ -39,8 +39,8 @@ void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config 
 /* End the thread, and refuse changes. After the proposer has stopped, and before the controller and
  * consensus do. NULL is fine. */
 void sr_rotation_stop(struct sr_rotation *rotation);
-/* Right before store and log are closed. After on_reencrypted, and if the node @is_healthy, this puts
- * the resealed state into place. NULL is fine. */
+/* Right before store and log are closed. After on_reencrypted, and if the node @is_healthy, this
+ * puts the resealed state into place. NULL is fine. */
 void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy);
 
 /* Change the master key, the data key or the archive secret, in the name of @actor. Returns when

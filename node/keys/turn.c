@@ -32,8 +32,8 @@ static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member
 
 /* The rule of a drain holds. But if all members are healthy, no better time will come: a cluster of
  * one or two pauses. */
-static int check_safe_to_restart(struct sr_rotation *rotation, const Strongroom__Membership *membership,
-                       struct sr_err *err)
+static int check_safe_to_restart(struct sr_rotation *rotation,
+                                 const Strongroom__Membership *membership, struct sr_err *err)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     struct sr_zone_member members[SR_MEMBERS_MAX];
@@ -57,7 +57,7 @@ static int check_safe_to_restart(struct sr_rotation *rotation, const Strongroom_
     }
     if (!all_healthy &&
         sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
-                       (int)rotation->config->cluster.zones_min, reason) != SR_RULE_NONE) {
+                          (int)rotation->config->cluster.zones_min, reason) != SR_RULE_NONE) {
         return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", reason);
     }
     return SR_OK;
@@ -65,7 +65,7 @@ static int check_safe_to_restart(struct sr_rotation *rotation, const Strongroom_
 
 /* Get the membership, which the caller frees, and record when its epoch was first seen. */
 static int read_membership(struct sr_rotation *rotation, Strongroom__Membership **ret,
-                       struct sr_err *err)
+                           struct sr_err *err)
 {
     int status = sr_store_membership(rotation->options.store, ret, err);
     if (status == SR_OK && (*ret)->epoch != rotation->lock_epoch) {
@@ -87,7 +87,8 @@ static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
         sr_restart_lock_holder(membership, rotation->options.dir->member_id);
     if (atomic_load(rotation->options.stopping)) {
         status = sr_rotation_outcome(SR_API_STOPPED, err);
-    } else if (holder != NULL && sr_rotation_now_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
+    } else if (holder != NULL &&
+               sr_rotation_now_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
         status = sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
     } else {
         status = sr_rotation_check_level(rotation, err) == SR_OK
@@ -136,8 +137,9 @@ void sr_rotation_release_lock(struct sr_rotation *rotation)
     }
     uint64_t now_ms = sr_rotation_now_ms();
     rotation->has_restart_lock = membership->restarting == rotation->options.dir->member_id;
-    if (rotation->has_restart_lock && !atomic_load(rotation->options.stopping) && is_caught_up(rotation) &&
-        rotation->serving_since_ms != 0 && now_ms >= rotation->serving_since_ms + LOCK_HOLD_MS_MIN &&
+    if (rotation->has_restart_lock && !atomic_load(rotation->options.stopping) &&
+        is_caught_up(rotation) && rotation->serving_since_ms != 0 &&
+        now_ms >= rotation->serving_since_ms + LOCK_HOLD_MS_MIN &&
         now_ms >= rotation->lock_since_ms + LOCK_HOLD_MS_MIN) {
         (void)propose(rotation, membership->epoch, 0, &err); /* or in the next round */
     }

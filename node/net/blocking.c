@@ -62,8 +62,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
         }
         uint64_t left_ms = deadline_ms - now_ms;
         struct pollfd watched = {.fd = blocking->fd, .events = events};
-        int ready =
-            poll(&watched, 1, left_ms < BLOCKING_POLL_MS ? (int)left_ms : BLOCKING_POLL_MS);
+        int ready = poll(&watched, 1, left_ms < BLOCKING_POLL_MS ? (int)left_ms : BLOCKING_POLL_MS);
         if (ready > 0) {
             return SR_OK;
         }
@@ -74,7 +73,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
 }
 
 int blocking_wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
-                             struct sr_err *err)
+                          struct sr_err *err)
 {
     int failed = errno;
     int what = SSL_get_error(blocking->ssl, done);
@@ -188,7 +187,7 @@ static int expect_server_name(struct sr_blocking *blocking, const struct sr_bloc
 }
 
 static int do_handshake(struct sr_blocking *blocking, const struct sr_blocking_target *target,
-                       struct sr_tls *tls, uint64_t deadline_ms, struct sr_err *err)
+                        struct sr_tls *tls, uint64_t deadline_ms, struct sr_err *err)
 {
     blocking->ssl = sr_tls_session(tls);
     sr_check(blocking->ssl != NULL && SSL_set_fd(blocking->ssl, blocking->fd) == 1);

@@ -27,6 +27,6 @@ int blocking_check(struct sr_blocking *blocking, struct sr_err *err);
 /* An SSL call returned @done, which is not success. SR_OK: the socket is ready, try again.
  * Otherwise @err says why the call failed. */
 int blocking_wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
-                             struct sr_err *err);
+                          struct sr_err *err);
 
 #endif

@@ -66,14 +66,16 @@ static int move_up(struct relay *relay, struct sr_err *err)
 {
     struct direction *direction = &relay->up;
     if (direction->size == 0) {
-        direction->size = handle_plain_result(relay, recv(relay->fd, direction->data, sizeof(direction->data), 0), POLLIN);
+        direction->size = handle_plain_result(
+            relay, recv(relay->fd, direction->data, sizeof(direction->data), 0), POLLIN);
     }
     if (direction->size == 0) {
         return SR_OK;
     }
     errno = 0;
     ERR_clear_error();
-    int done = SSL_write_ex(relay->blocking->ssl, direction->data, direction->size, &direction->sent);
+    int done =
+        SSL_write_ex(relay->blocking->ssl, direction->data, direction->size, &direction->sent);
     direction->size = done == 1 ? 0 : direction->size; /* OpenSSL takes all or nothing */
     return handle_tls_result(relay, done, err);
 }
@@ -85,10 +87,12 @@ static int move_down(struct relay *relay, struct sr_err *err)
         direction->sent = direction->size = 0;
         errno = 0;
         ERR_clear_error();
-        int done = SSL_read_ex(relay->blocking->ssl, direction->data, sizeof(direction->data), &direction->size);
+        int done = SSL_read_ex(relay->blocking->ssl, direction->data, sizeof(direction->data),
+                               &direction->size);
         return handle_tls_result(relay, done, err);
     }
-    ssize_t sent = send(relay->fd, direction->data + direction->sent, direction->size - direction->sent, MSG_NOSIGNAL);
+    ssize_t sent = send(relay->fd, direction->data + direction->sent,
+                        direction->size - direction->sent, MSG_NOSIGNAL);
     direction->sent += handle_plain_result(relay, sent, POLLOUT);
     return SR_OK;
 }

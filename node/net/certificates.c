@@ -15,9 +15,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-#define POLL_INTERVAL_MS     5000
-#define DAY_S             86400
-#define WARNING_DAYS      30
+#define POLL_INTERVAL_MS 5000
+#define DAY_S            86400
+#define WARNING_DAYS     30
 #define CRL_WARNING_DAYS 2 /* many CAs write lists for a week */
 
 struct port {
@@ -32,7 +32,7 @@ struct sr_certificates {
     struct port ports[SR_PORT_COUNT];
     pthread_mutex_t changing; /* held while ports get bundles; guards the next two */
     int64_t warned_day;       /* the last day with warnings, counted from 1970 */
-    size_t warned_expired;      /* how many had ended then */
+    size_t warned_expired;    /* how many had ended then */
     struct sr_certificates_owner owner;
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -56,7 +56,8 @@ static int64_t days_until(int64_t expires_s)
 
 /* Automatic renewal usually comes with a third of the lifetime left. */
 static struct sr_certificate_expiry describe_expiry(const char *port, const char *kind,
-                                              struct sr_tls_validity validity, int64_t warning_days)
+                                                    struct sr_tls_validity validity,
+                                                    int64_t warning_days)
 {
     int64_t lifetime_s = validity.not_after - validity.not_before;
     int64_t left_s = validity.not_after - now_s();
@@ -70,7 +71,7 @@ static struct sr_certificate_expiry describe_expiry(const char *port, const char
 }
 
 size_t sr_certificates_expiries(const struct sr_certificates *certificates,
-                            struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX])
+                                struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX])
 {
     size_t count = 0;
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
@@ -94,9 +95,9 @@ bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
                             char out[SR_CERTIFICATE_WARNING_BYTES])
 {
     bool is_crl = strcmp(expiry->kind, "crl") == 0;
-    const char *which = is_crl                        ? "revocation list"
+    const char *which = is_crl                            ? "revocation list"
                         : strcmp(expiry->kind, "ca") == 0 ? "CA certificate"
-                                                       : "certificate";
+                                                          : "certificate";
     if (!expiry->needs_renewal) {
         return false;
     }
@@ -138,7 +139,7 @@ static void warn_daily(struct sr_certificates *certificates)
 
 /* Only the admin port can fail. */
 static int install_bundle(struct sr_certificates *certificates, enum sr_port which,
-                       struct sr_tls_bundle *bundle, bool *ret_changed, struct sr_err *err)
+                          struct sr_tls_bundle *bundle, bool *ret_changed, struct sr_err *err)
 {
     struct port *port = &certificates->ports[which];
     struct sr_tls_bundle *old = sr_tls_port_get(port->tls);
@@ -179,7 +180,8 @@ int sr_certificates_replace(struct sr_certificates *certificates,
     }
     for (int i = SR_PORT_ADMIN; i >= 0 && status == SR_OK; i--) {
         if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
-            status = install_bundle(certificates, (enum sr_port)i, bundles[i], &ret_changed[i], err);
+            status =
+                install_bundle(certificates, (enum sr_port)i, bundles[i], &ret_changed[i], err);
         }
     }
     pthread_mutex_unlock(&certificates->changing);

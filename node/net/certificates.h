@@ -66,7 +66,7 @@ struct sr_certificate_expiry {
 /* When the certificates end: two entries for each port, and one for its revocation lists. Returns
  * how many. Any thread. */
 size_t sr_certificates_expiries(const struct sr_certificates *certificates,
-                            struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX]);
+                                struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX]);
 /* Writes "the certificate of the client port ends in 12 days". False when there is nothing to warn
  * about: it needs no renewal yet. */
 #define SR_CERTIFICATE_WARNING_BYTES 96

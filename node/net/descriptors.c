@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The limit is RLIMIT_NOFILE. SR_DESCRIPTORS_RESERVED of it, but at most half, are for the node itself.
+ * The limit is RLIMIT_NOFILE. SR_DESCRIPTORS_RESERVED of it, but at most half, are for the node
+ * itself.
  */
 #include "node/net/descriptors.h"
 

@@ -63,8 +63,8 @@ uint16_t sr_host_slot_of(int fd)
 /* ---- Places ---- */
 
 /* Whether @handshake has to leave before @other, which is older. */
-static bool evicts_before(const struct sr_handshakes *handshakes, const struct sr_handshake *handshake,
-                       const struct sr_handshake *other)
+static bool evicts_before(const struct sr_handshakes *handshakes,
+                          const struct sr_handshake *handshake, const struct sr_handshake *other)
 {
     uint16_t held = handshakes->held[handshake->host];
     uint16_t held_by_other = handshakes->held[other->host];
@@ -96,7 +96,8 @@ static bool has_sent_data(const struct sr_handshake *handshake)
            info.tcpi_bytes_received > 0;
 }
 
-struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes, struct sr_handshake *handshake)
+struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes,
+                                       struct sr_handshake *handshake)
 {
     sr_check(!handshake->is_pending && handshake->host < SR_HOST_SLOTS && handshakes->slots > 0);
     struct sr_handshake *victim = NULL;
@@ -125,8 +126,10 @@ void sr_handshakes_remove(struct sr_handshakes *handshakes, struct sr_handshake 
     }
     sr_check(handshakes->count > 0 && handshakes->held[handshake->host] > 0);
     handshake->is_pending = false;
-    *(handshake->previous == NULL ? &handshakes->oldest : &handshake->previous->next) = handshake->next;
-    *(handshake->next == NULL ? &handshakes->newest : &handshake->next->previous) = handshake->previous;
+    *(handshake->previous == NULL ? &handshakes->oldest : &handshake->previous->next) =
+        handshake->next;
+    *(handshake->next == NULL ? &handshakes->newest : &handshake->next->previous) =
+        handshake->previous;
     handshakes->count--;
     handshakes->held[handshake->host]--;
 }

@@ -47,9 +47,10 @@ uint16_t sr_host_slot(const struct sockaddr *address);
 /* The same for the other side of the socket @fd. */
 uint16_t sr_host_slot_of(int fd);
 
-/* Let @handshake in; its fd and host must be set. Returns the guest that had to leave for it, which the
- * caller must close, or NULL. */
-struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes, struct sr_handshake *handshake);
+/* Let @handshake in; its fd and host must be set. Returns the guest that had to leave for it, which
+ * the caller must close, or NULL. */
+struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes,
+                                       struct sr_handshake *handshake);
 /* @handshake has shown who it is, or is gone. Does nothing when it has left already. */
 void sr_handshakes_remove(struct sr_handshakes *handshakes, struct sr_handshake *handshake);
 

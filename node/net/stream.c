@@ -104,7 +104,8 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     uint64_t now_ms = uv_now(timer->loop);
-    if (stream->state == STREAM_HANDSHAKING && stream->has_sent_data && now_ms < stream->handshake_deadline_ms) {
+    if (stream->state == STREAM_HANDSHAKING && stream->has_sent_data &&
+        now_ms < stream->handshake_deadline_ms) {
         stream_start_timer(stream, stream->handshake_deadline_ms - now_ms);
         return;
     }

@@ -34,7 +34,13 @@
 /* An empty buffer that is larger than this is freed. */
 #define STREAM_KEEP_BYTES ((size_t)64 * 1024)
 
-enum stream_state { STREAM_CONNECTING, STREAM_HANDSHAKING, STREAM_OPEN, STREAM_CLOSING, STREAM_CLOSED };
+enum stream_state {
+    STREAM_CONNECTING,
+    STREAM_HANDSHAKING,
+    STREAM_OPEN,
+    STREAM_CLOSING,
+    STREAM_CLOSED
+};
 
 struct sr_stream {
     uv_tcp_t tcp;
@@ -51,26 +57,27 @@ struct sr_stream {
     enum stream_state state;
     unsigned handles; /* not closed yet */
     bool is_server;
-    bool has_sent_data;       /* the other side has sent something */
-    bool is_silent;        /* failed before the owner had it: no on_close */
-    bool is_paused;        /* by the owner */
-    bool is_resume_due;    /* the timer will resume: callbacks never come from inside a call */
-    bool is_writing;       /* a uv_write is sending what is in flying */
-    bool is_flush_due;     /* flush was called while is_writing */
-    bool is_drain_pending;    /* the socket did not take everything: on_drain will follow */
-    bool is_broken;        /* writing failed */
-    bool is_tls_failed;    /* no further records may be written */
-    bool is_shut;          /* our FIN is queued */
-    bool is_shut_done;     /* our FIN is sent */
-    bool is_peer_done;     /* the other side ended its half */
-    struct sr_buf plain;   /* gathered by the owner */
-    struct sr_buf cipher;  /* sealed, not yet given to the socket */
-    struct sr_buf in_flight;  /* owned by the uv_write under way */
-    struct sr_buf held;    /* received while paused */
-    const uint8_t *source; /* what OpenSSL reads next */
+    bool has_sent_data;      /* the other side has sent something */
+    bool is_silent;          /* failed before the owner had it: no on_close */
+    bool is_paused;          /* by the owner */
+    bool is_resume_due;      /* the timer will resume: callbacks never come from inside a call */
+    bool is_writing;         /* a uv_write is sending what is in flying */
+    bool is_flush_due;       /* flush was called while is_writing */
+    bool is_drain_pending;   /* the socket did not take everything: on_drain will follow */
+    bool is_broken;          /* writing failed */
+    bool is_tls_failed;      /* no further records may be written */
+    bool is_shut;            /* our FIN is queued */
+    bool is_shut_done;       /* our FIN is sent */
+    bool is_peer_done;       /* the other side ended its half */
+    struct sr_buf plain;     /* gathered by the owner */
+    struct sr_buf cipher;    /* sealed, not yet given to the socket */
+    struct sr_buf in_flight; /* owned by the uv_write under way */
+    struct sr_buf held;      /* received while paused */
+    const uint8_t *source;   /* what OpenSSL reads next */
     size_t source_left;
-    uint64_t submitted_bytes;  /* to libuv, sent or not */
-    uint64_t handshake_deadline_ms; /* by the loop's clock: when the handshake of a server has to be done */
+    uint64_t submitted_bytes;       /* to libuv, sent or not */
+    uint64_t handshake_deadline_ms; /* by the loop's clock: when the handshake of a server has to be
+                                       done */
     struct sr_err reason;
     char server_name[SR_HOST_TEXT_MAX];
     char peer_name[SR_ACTOR_BYTES_MAX + 1];

@@ -116,8 +116,8 @@ static void send_later(struct sr_stream *stream, size_t sent)
     struct sr_buf spare = stream->in_flight;
     stream->in_flight = stream->cipher;
     stream->cipher = spare;
-    uv_buf_t rest =
-        uv_buf_init((char *)stream->in_flight.data + sent, (unsigned)(stream->in_flight.size - sent));
+    uv_buf_t rest = uv_buf_init((char *)stream->in_flight.data + sent,
+                                (unsigned)(stream->in_flight.size - sent));
     int failure = uv_write(&stream->write, (uv_stream_t *)&stream->tcp, &rest, 1, on_written);
     if (failure != 0) {
         writing_failed(stream, failure);
@@ -219,5 +219,6 @@ size_t sr_stream_pending(const struct sr_stream *stream)
 
 uint64_t sr_stream_sent(const struct sr_stream *stream)
 {
-    return stream->submitted_bytes - uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp);
+    return stream->submitted_bytes -
+           uv_stream_get_write_queue_size((const uv_stream_t *)&stream->tcp);
 }

@@ -29,13 +29,13 @@ bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bun
 
 /* Reasons why members or clients would reject a port. */
 enum sr_tls_fault {
-    SR_TLS_FAULT_DATES,        /* a certificate of the chain is not valid now */
-    SR_TLS_FAULT_USAGE,        /* it lacks serverAuth, or on the peer port clientAuth */
-    SR_TLS_FAULT_KEY,          /* TLS 1.3 cannot use its key */
-    SR_TLS_FAULT_NAME,         /* it lacks the member's name, or the host of a client URL */
-    SR_TLS_FAULT_UNTRUSTED,    /* peer port only: the port's own CAs reject it */
+    SR_TLS_FAULT_DATES,       /* a certificate of the chain is not valid now */
+    SR_TLS_FAULT_USAGE,       /* it lacks serverAuth, or on the peer port clientAuth */
+    SR_TLS_FAULT_KEY,         /* TLS 1.3 cannot use its key */
+    SR_TLS_FAULT_NAME,        /* it lacks the member's name, or the host of a client URL */
+    SR_TLS_FAULT_UNTRUSTED,   /* peer port only: the port's own CAs reject it */
     SR_TLS_FAULT_CRL_EXPIRED, /* an expired revocation list rejects all connections */
-    SR_TLS_FAULT_REVOKED,      /* the port's own lists name it */
+    SR_TLS_FAULT_REVOKED,     /* the port's own lists name it */
     SR_TLS_FAULT_COUNT,
 };
 struct sr_tls_faults {
@@ -51,12 +51,12 @@ int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_
                                bool is_requested, struct sr_err *err);
 /* SR_REJECTED: @fresh has lists, but for a CA that stays it has none, or an older one than @old. */
 int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
-                              struct sr_err *err);
+                             struct sr_err *err);
 /* Whether its lists name its own certificate. */
 bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle);
 /* Whether the CAs and lists accept a client that presents the @count DER certificates of @chain. */
 bool sr_tls_bundle_accepts(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
-                          size_t count);
+                           size_t count);
 
 /* A period of validity, in seconds since 1970 UTC. */
 struct sr_tls_validity {

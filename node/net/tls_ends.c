@@ -51,14 +51,14 @@ static struct sr_tls_validity issuer_validity(STACK_OF(X509) * cas, STACK_OF(X50
 struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle)
 {
     struct sr_tls_expiry expiry = {.own = earliest_validity(bundle->chain),
-                               .ca = issuer_validity(bundle->cas, bundle->chain),
-                               .crl.not_after = INT64_MAX};
+                                   .ca = issuer_validity(bundle->cas, bundle->chain),
+                                   .crl.not_after = INT64_MAX};
     for (int i = 0; i < sk_X509_CRL_num(bundle->crls); i++) {
         const X509_CRL *list = sk_X509_CRL_value(bundle->crls, i);
         const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(list);
         if (next_update != NULL && sr_tls_seconds(next_update) < expiry.crl.not_after) {
             expiry.crl = (struct sr_tls_validity){sr_tls_seconds(X509_CRL_get0_lastUpdate(list)),
-                                                sr_tls_seconds(next_update)};
+                                                  sr_tls_seconds(next_update)};
         }
     }
     return expiry;

@@ -117,8 +117,8 @@ static void check_names(const struct sr_tls_bundle *bundle, struct sr_err *fault
         }
         host[strcspn(host, "%")] = '\0'; /* the zone of an IPv6 address */
         if (!has_host(leaf_of(bundle), host)) {
-            sr_err_set(fault, SR_REJECTED, "the certificate does not name %s, a host in client_urls",
-                       host);
+            sr_err_set(fault, SR_REJECTED,
+                       "the certificate does not name %s, a host in client_urls", host);
         }
     }
 }

@@ -110,9 +110,7 @@ static const char *read_crls(struct sr_tls_bundle *bundle, BIO *file)
     }
     bool is_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
     const char *reason = sr_tls_pop_error();
-    return !is_end                               ? reason
-           : sk_X509_CRL_num(bundle->crls) == 0 ? "it holds no list in PEM"
-                                                 : NULL;
+    return !is_end ? reason : sk_X509_CRL_num(bundle->crls) == 0 ? "it holds no list in PEM" : NULL;
 }
 
 int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err)
@@ -148,7 +146,7 @@ static bool is_older(const X509_CRL *a, const X509_CRL *b)
 }
 
 int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
-                              struct sr_err *err)
+                             struct sr_err *err)
 {
     for (int i = 0; fresh->files.crl != NULL && i < sk_X509_CRL_num(old->crls); i++) {
         X509_CRL *crl = sk_X509_CRL_value(old->crls, i);
@@ -307,15 +305,15 @@ enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *vali
         int result = sr_tls_verify_peer(ssl);
         validation->changes = changes;
         validation->status = result == X509_V_ERR_CERT_REVOKED     ? SR_TLS_REVOKED
-                           : result == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_CA_DROPPED
-                           : is_own_replaced(ssl, tls)            ? SR_TLS_OWN_REPLACED
-                                                                  : SR_TLS_GOOD;
+                             : result == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_CA_DROPPED
+                             : is_own_replaced(ssl, tls)           ? SR_TLS_OWN_REPLACED
+                                                                   : SR_TLS_GOOD;
     }
     return validation->status;
 }
 
 bool sr_tls_bundle_accepts(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
-                          size_t count)
+                           size_t count)
 {
     STACK_OF(X509) *presented = sk_X509_new_null();
     STACK_OF(X509) *path = NULL;

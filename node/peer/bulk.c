@@ -18,7 +18,7 @@
 #define CONNECT_TIMEOUT_MS 10000
 /* How long the other side may take before its next frame begins. */
 #define IDLE_TIMEOUT_MS 20000
-#define LENGTH_BYTES   ((size_t)4)
+#define LENGTH_BYTES    ((size_t)4)
 
 /* How long @size bytes may take, all together. */
 static unsigned timeout_for(size_t size)
@@ -32,9 +32,9 @@ struct sr_bulk {
     struct sr_buf out;
     struct sr_buf in;
     struct sr_arena arena;
-    const Strongroom__Hello *hello; /* in the arena */
+    const Strongroom__Hello *hello;   /* in the arena */
     uint64_t request_ms, response_ms; /* our wall clock around the hello */
-    uint64_t remote_ms;              /* that of the other side in between; 0: not told */
+    uint64_t remote_ms;               /* that of the other side in between; 0: not told */
 };
 
 struct sr_bulk *sr_bulk_accept(struct sr_blocking *blocking, const atomic_bool *stop)
@@ -119,11 +119,11 @@ static int status_of(Strongroom__Hello__Rejection code)
 {
     return code == STRONGROOM__HELLO__REJECTION__REMOVED ? SR_REMOVED
            : code == STRONGROOM__HELLO__REJECTION__BUSY  ? SR_LIMIT
-                                                       : SR_REJECTED;
+                                                         : SR_REJECTED;
 }
 
 static int check_response(const struct sr_bulk_options *options, const Strongroom__Hello *request,
-                        const Strongroom__Envelope *envelope, struct sr_err *err)
+                          const Strongroom__Envelope *envelope, struct sr_err *err)
 {
     if (envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_HELLO) {
         return sr_err_set(err, SR_INVALID, "a message of kind %d where a hello is expected",
@@ -153,7 +153,7 @@ static int check_response(const struct sr_bulk_options *options, const Strongroo
 }
 
 static int exchange_hello(struct sr_bulk *bulk, const struct sr_bulk_options *options,
-                     struct sr_err *err)
+                          struct sr_err *err)
 {
     Strongroom__Hello hello;
     strongroom__hello__init(&hello);
@@ -197,9 +197,9 @@ bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms)
     if (remote_ms == 0 || remote_ms > INT64_MAX) {
         return false;
     }
-    *ret_ms = remote_ms < bulk->request_ms      ? (int64_t)(bulk->request_ms - remote_ms)
+    *ret_ms = remote_ms < bulk->request_ms    ? (int64_t)(bulk->request_ms - remote_ms)
               : remote_ms > bulk->response_ms ? -(int64_t)(remote_ms - bulk->response_ms)
-                                           : 0;
+                                              : 0;
     return true;
 }
 

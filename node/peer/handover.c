@@ -17,8 +17,8 @@
 #include "node/peer/peers_internal.h"
 
 #define DRAINING_TICKS_MAX 2
-#define HELLO_TICKS_MAX (DRAINING_TICKS_MAX + HELLO_TIMEOUT_MS / PING_INTERVAL_MS)
-#define BACKOFF_TICKS         10
+#define HELLO_TICKS_MAX    (DRAINING_TICKS_MAX + HELLO_TIMEOUT_MS / PING_INTERVAL_MS)
+#define BACKOFF_TICKS      10
 
 static void ignore_open(void *arg, struct sr_stream *stream)
 {
@@ -80,7 +80,8 @@ void migration_drained(struct outgoing *outgoing)
     if (migration->state == MIGRATION_DRAINING) {
         migration->state = MIGRATION_HELLO_SENT;
         sr_stream_pause(outgoing->stream); /* its end may come before the answer */
-        link_send_hello(outgoing->peers, migration->stream, outgoing->member->id, outgoing->session);
+        link_send_hello(outgoing->peers, migration->stream, outgoing->member->id,
+                        outgoing->session);
     }
 }
 
@@ -95,10 +96,11 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
     struct hello_state *hello_state = arg;
     const struct migration *migration = &hello_state->outgoing->migration;
     hello_state->has_response = true;
-    hello_state->is_accepted = migration->state == MIGRATION_HELLO_SENT &&
-                            frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_HELLO &&
-                            outgoing_check_response(hello_state->outgoing, migration->stream,
-                                                  frame->envelope->hello, &(struct sr_err){0});
+    hello_state->is_accepted =
+        migration->state == MIGRATION_HELLO_SENT &&
+        frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_HELLO &&
+        outgoing_check_response(hello_state->outgoing, migration->stream, frame->envelope->hello,
+                                &(struct sr_err){0});
     return false;
 }
 
@@ -106,8 +108,8 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
 {
     struct outgoing *outgoing = arg;
     struct hello_state hello_state = {.outgoing = outgoing};
-    int status = link_input_feed(&outgoing->migration.input, (struct sr_bytes){data, size}, on_frame,
-                                 &hello_state, &(struct sr_err){0});
+    int status = link_input_feed(&outgoing->migration.input, (struct sr_bytes){data, size},
+                                 on_frame, &hello_state, &(struct sr_err){0});
     if (hello_state.is_accepted) { /* the two change places, so the old one is cancelled */
         outgoing->migration.stream = outgoing->stream;
         outgoing->stream = stream;

@@ -40,7 +40,8 @@ static void log_rejection(struct member *member, const char *address, const char
     char text[REASON_MAX];
     link_copy_printable(text, sizeof(text), reason);
     unsigned suppressed = 0;
-    if (strcmp(text, member->rejected) == 0 || !sr_log_rate_allows(&member->rejections, &suppressed)) {
+    if (strcmp(text, member->rejected) == 0 ||
+        !sr_log_rate_allows(&member->rejections, &suppressed)) {
         return;
     }
     memcpy(member->rejected, text, sizeof(text));
@@ -222,7 +223,7 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
     bool is_hello = kind == STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     if (is_hello != (incoming->member == NULL) || kind == STRONGROOM__ENVELOPE__MESSAGE_PONG) {
         close_with_warning(incoming, is_hello ? "a second hello"
-                                            : "a message where none of its kind is expected");
+                                              : "a message where none of its kind is expected");
     } else if (is_hello) {
         handle_hello(incoming, frame->envelope->hello);
     } else if (kind == STRONGROOM__ENVELOPE__MESSAGE_PING) {
@@ -292,7 +293,7 @@ static void track_handshake(struct incoming *incoming, uv_os_sock_t fd, uint16_t
     struct sr_handshake *victim = sr_handshakes_add(handshakes_of(incoming), &incoming->handshake);
     if (victim != NULL) {
         close_with_warning(sr_container(victim, struct incoming, handshake),
-                         "too many connections at once");
+                           "too many connections at once");
     }
 }
 

@@ -171,7 +171,7 @@ void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uin
 }
 
 void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *response,
-                      const Strongroom__Hello *request)
+                        const Strongroom__Hello *request)
 {
     fill_hello(peers, response, request->member_id, request->session);
     response->purpose = request->purpose;
@@ -191,7 +191,7 @@ void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
 }
 
 void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
-                       const Strongroom__Hello *request, const struct rejection *rejection)
+                        const Strongroom__Hello *request, const struct rejection *rejection)
 {
     Strongroom__Hello hello;
     char text[REASON_MAX];
@@ -202,7 +202,8 @@ void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
     send_hello(stream, &hello);
 }
 
-void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format, ...)
+void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format,
+                 ...)
 {
     va_list args;
     va_start(args, format);
@@ -275,7 +276,7 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
 }
 
 void link_record_hello(const struct sr_peers *peers, struct member *member,
-                     const Strongroom__Hello *hello)
+                       const Strongroom__Hello *hello)
 {
     pthread_mutex_lock(peers->metrics_mutex);
     snprintf(member->metrics.version, sizeof(member->metrics.version), "%s", hello->version);

@@ -115,7 +115,7 @@ static bool reports_removal(const struct outgoing *outgoing, const Strongroom__H
 }
 
 bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_stream *stream,
-                           const Strongroom__Hello *hello, struct sr_err *err)
+                             const Strongroom__Hello *hello, struct sr_err *err)
 {
     if (hello->rejection[0] != '\0') {
         sr_err_set(err, SR_REJECTED, "the member says: %.200s", hello->rejection);

@@ -220,8 +220,9 @@ bool sr_peers_send(struct sr_peers *peers, uint64_t member, const Strongroom__En
     if (outgoing->state == OUTGOING_UP &&
         sr_stream_pending(outgoing->stream) + outgoing->migration.held.size <
             sr_budget(SR_BUDGET_PEER_WRITES)) {
-        out = outgoing->migration.state >= MIGRATION_DRAINING ? &outgoing->migration.held
-                                                            : sr_stream_write_buffer(outgoing->stream);
+        out = outgoing->migration.state >= MIGRATION_DRAINING
+                  ? &outgoing->migration.held
+                  : sr_stream_write_buffer(outgoing->stream);
     }
     if (out == NULL) {
         sr_count(&to->metrics.dropped_messages, 1);

@@ -48,11 +48,11 @@
 #define HELLO_FRAME_BYTES_MAX 4096
 /* How many incoming connections may still owe their hello. Those from hosts of members (neighbours)
  * have places of their own, which strangers cannot take. */
-#define UNKNOWN_HOST_HANDSHAKES_MAX  128
-#define MEMBER_HOST_HANDSHAKES_MAX 32
+#define UNKNOWN_HOST_HANDSHAKES_MAX 128
+#define MEMBER_HOST_HANDSHAKES_MAX  32
 /* How long links may take, at the end, to send what is queued. */
 #define LINK_CLOSE_TIMEOUT_MS 500
-#define REASON_MAX  256
+#define REASON_MAX            256
 
 /* Cuts a byte stream into frames. Whole frames are not copied. Only a frame that comes in several
  * reads is put together in partial. */
@@ -80,8 +80,8 @@ struct migration {
     enum { MIGRATION_NONE, MIGRATION_CONNECTING, MIGRATION_DRAINING, MIGRATION_HELLO_SENT } state;
     struct sr_stream *stream;
     struct link_input input;
-    struct sr_buf held;  /* frames that wait, from DRAINING on */
-    unsigned ticks;      /* since they wait */
+    struct sr_buf held;     /* frames that wait, from DRAINING on */
+    unsigned ticks;         /* since they wait */
     unsigned backoff_ticks; /* after a failure */
 };
 
@@ -115,8 +115,8 @@ struct outgoing {
 /* The processes that came as the same member: see twins.c. Each is known by the first half of its
  * sessions; 0: none. */
 struct duplicate {
-    uint32_t process; /* the last one that was accepted */
-    uint32_t previous;  /* the one before it */
+    uint32_t process;  /* the last one that was accepted */
+    uint32_t previous; /* the one before it */
     uint32_t rejected; /* the one that came second while the first still ran */
 };
 
@@ -133,7 +133,7 @@ struct member {
     uint16_t host_reached;
     uint16_t host_seen;
     bool is_leaving;
-    size_t references;        /* the timer, the stream and the look-up of its outgoing link */
+    size_t references;         /* the timer, the stream and the look-up of its outgoing link */
     char rejected[REASON_MAX]; /* why its connection was refused last, as logged */
     struct sr_log_rate rejections;
     struct outgoing outgoing;
@@ -153,7 +153,7 @@ struct incoming {
     uint64_t accepted_ns;
     uint64_t last_receive_ns;
     struct sr_handshake handshake; /* until its hello was accepted */
-    bool is_member_host;     /* from the host of a member */
+    bool is_member_host;           /* from the host of a member */
     bool is_closing;
     unsigned dropped_ca_ticks;
 };
@@ -216,24 +216,24 @@ struct rejection {
     Strongroom__Hello__Rejection code;
     char text[REASON_MAX]; /* may be told to the other side */
 };
-void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format,
+                 ...) __attribute__((format(printf, 3, 4)));
 /* Send our hello to @target, or our answer to the hello @request. */
 void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uint64_t target,
                      uint64_t session);
 void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
-                       const Strongroom__Hello *request, const struct rejection *rejection);
+                        const Strongroom__Hello *request, const struct rejection *rejection);
 /* Send the response that events.respond makes to @request. */
 void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
                          const Strongroom__Hello *request);
 /* Set the fields that every answer to @request has. */
 void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *response,
-                      const Strongroom__Hello *request);
+                        const Strongroom__Hello *request);
 /* Whether we understand the format of what will follow @hello. Clears or fills @rejection. */
 bool link_check_format(const Strongroom__Hello *hello, struct rejection *rejection);
 /* Remember what the accepted @hello says about @member. */
 void link_record_hello(const struct sr_peers *peers, struct member *member,
-                     const Strongroom__Hello *hello);
+                       const Strongroom__Hello *hello);
 /* Check that @hello, which came on @stream, is from a member of this cluster and meant for us.
  * Returns the member, or NULL with @rejection. */
 struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__Hello *hello,
@@ -244,7 +244,7 @@ void link_copy_printable(char *out, size_t size, const char *text);
 /* twins.c */
 /* Whether to refuse @hello, which came from @address, because another node runs as @member, too. */
 bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, const char *address,
-                  struct rejection *rejection);
+                      struct rejection *rejection);
 
 /* bulk_server.c */
 /* Whether enough connections for @purpose are served already, in all or for the certificate of
@@ -272,7 +272,7 @@ extern const struct sr_stream_events outgoing_events;
 void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns);
 /* Whether @hello, which came on @stream, accepts ours. */
 bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_stream *stream,
-                           const Strongroom__Hello *hello, struct sr_err *err);
+                             const Strongroom__Hello *hello, struct sr_err *err);
 void outgoing_init(struct outgoing *outgoing, struct sr_peers *peers, struct member *member);
 void outgoing_start(struct outgoing *outgoing);
 /* The member's address has changed. */

@@ -24,7 +24,7 @@ static void log_duplicate(const struct member *member, const char *kept, const c
 }
 
 bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, const char *address,
-                  struct rejection *rejection)
+                      struct rejection *rejection)
 {
     uint32_t process = (uint32_t)(hello->session >> 32);
     struct duplicate *duplicate = &member->duplicate;

@@ -18,8 +18,8 @@
 #include "node/net/address.h"
 #include "node/rpc/internal.h"
 
-#define BACKLOG           4096
-#define ACCEPT_BATCH  64
+#define BACKLOG         4096
+#define ACCEPT_BATCH    64
 #define LOG_INTERVAL_NS (1000ULL * 1000000ULL)
 
 static int open_reserve(void)

@@ -24,7 +24,7 @@
 /* Messages up to this size are never rejected for lack of memory. */
 #define TINY_BYTES ((size_t)1024)
 /* How long a body may take before its rate is measured; less when others need the memory. */
-#define BODY_GRACE_NS    (30 * SECOND_NS)
+#define BODY_GRACE_NS     (30 * SECOND_NS)
 #define PRESSURE_GRACE_NS (5 * SECOND_NS)
 /* Whoever reaches this rate, in bytes a second, is never ended. */
 #define PRESSURE_RATE_MAX (16 * SR_BODY_RATE_MIN)
@@ -262,7 +262,8 @@ static bool is_response_too_slow(const struct rpc_call *call, uint64_t now_ns)
     uint64_t rate = call->connection->loop->responses.rate;
     bool is_sending = call->state == RPC_CALL_RESPONDED || call->streams;
     return rate > 0 && is_sending && call->response_bytes > 0 &&
-           is_slower(call->reply_offset, now_ns - call->transfer_started_ns, PRESSURE_GRACE_NS, rate);
+           is_slower(call->reply_offset, now_ns - call->transfer_started_ns, PRESSURE_GRACE_NS,
+                     rate);
 }
 
 static enum sr_api_error idle_stream_error(const struct rpc_call *call, uint64_t now_ns)
@@ -282,7 +283,7 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
                                                      : 0;
     if (head_ns != 0 && now_ns - head_ns > SR_HEAD_TIMEOUT_MS * UINT64_C(1000000)) {
         rpc_loop_log_client(connection->loop, "connection closed", address,
-                          "the head of a request did not come in time");
+                            "the head of a request did not come in time");
         rpc_connection_close(connection, true);
         return;
     }
@@ -299,7 +300,7 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
         } else if (is_response_too_slow(call, now_ns)) {
             sr_count(&metrics_of(call)->slow_aborts, 1);
             rpc_loop_log_client(connection->loop, "connection closed", address,
-                              "others need the memory of its answers, which it hardly takes");
+                                "others need the memory of its answers, which it hardly takes");
             rpc_connection_close(connection, true);
             return;
         }

@@ -44,12 +44,14 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
         sr_gauge_add(&connection->loop->rpc->metrics.call_bytes, (int64_t)size);
         return true;
     }
-    rpc_loop_log_client(connection->loop, "call rejected", sr_stream_peer_address(connection->stream),
-                      "too many open calls for the memory budget");
+    rpc_loop_log_client(connection->loop, "call rejected",
+                        sr_stream_peer_address(connection->stream),
+                        "too many open calls for the memory budget");
     if (grpc_is_content_type((struct sr_bytes){call->content_type.data, call->content_type.size})) {
-        rpc_respond_status(call, "200", SR_GRPC_RESOURCE_EXHAUSTED,
-                   "strongroom: too many open calls: close some, or share one stream among watches",
-                   false);
+        rpc_respond_status(
+            call, "200", SR_GRPC_RESOURCE_EXHAUSTED,
+            "strongroom: too many open calls: close some, or share one stream among watches",
+            false);
     } else {
         /* An error in JSON has a body, which a client could keep here by flow control. */
         rpc_response_reset(call, NGHTTP2_REFUSED_STREAM, SR_GRPC_RESOURCE_EXHAUSTED);

@@ -19,11 +19,11 @@ struct rpc_connection;
  *      └────────┴─────────┴── refused or expired ─►┘
  */
 enum rpc_call_state {
-    RPC_CALL_HEADERS,  /* its header block is arriving */
-    RPC_CALL_BODY,     /* its message is arriving */
-    RPC_CALL_READY,    /* complete; waits for answers to leave, for memory, or for the turn's end */
-    RPC_CALL_DISPATCHED,   /* the service has it */
-    RPC_CALL_RESPONDED, /* its answer is complete; nghttp2 may still be sending it */
+    RPC_CALL_HEADERS, /* its header block is arriving */
+    RPC_CALL_BODY,    /* its message is arriving */
+    RPC_CALL_READY,   /* complete; waits for answers to leave, for memory, or for the turn's end */
+    RPC_CALL_DISPATCHED, /* the service has it */
+    RPC_CALL_RESPONDED,  /* its answer is complete; nghttp2 may still be sending it */
 };
 
 enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_POST, RPC_OPTIONS };
@@ -72,22 +72,22 @@ struct rpc_call {
     /* Of a client that may send several messages (stream_request.c). They gather in body, each with
      * its prefix. */
     bool is_stream;
-    bool is_paused;      /* the service cannot take the first message of body now */
-    bool is_delivering;  /* the service is called */
-    bool half_closed;    /* the client has sent its last message, ... */
-    bool half_close_reported;       /* ... and the service knows */
+    bool is_paused;           /* the service cannot take the first message of body now */
+    bool is_delivering;       /* the service is called */
+    bool half_closed;         /* the client has sent its last message, ... */
+    bool half_close_reported; /* ... and the service knows */
     uint64_t partial_ns; /* since when the message at the end of body is incomplete; 0: it is not */
 
     /* See budget.c. */
-    uint64_t transfer_started_ns;        /* since when its message may come, or its answer may go */
-    uint64_t received_before; /* received_bytes of the connection at transfer_started_ns */
-    bool unadmitted;          /* the rest of its window waits for room */
-    size_t call_bytes;        /* of the call itself (budget_calls.c) */
-    size_t large_bytes;       /* size of a message beyond the first window, until it is answered */
-    size_t arriving_bytes;    /* size of the message before the service has it */
-    size_t served_bytes;      /* the same while the service has it */
-    size_t read_bytes;        /* instead of served_bytes after rpc_call_read */
-    size_t response_bytes;      /* of the answer, gathered or not taken yet */
+    uint64_t transfer_started_ns; /* since when its message may come, or its answer may go */
+    uint64_t received_before;     /* received_bytes of the connection at transfer_started_ns */
+    bool unadmitted;              /* the rest of its window waits for room */
+    size_t call_bytes;            /* of the call itself (budget_calls.c) */
+    size_t large_bytes;    /* size of a message beyond the first window, until it is answered */
+    size_t arriving_bytes; /* size of the message before the service has it */
+    size_t served_bytes;   /* the same while the service has it */
+    size_t read_bytes;     /* instead of served_bytes after rpc_call_read */
+    size_t response_bytes; /* of the answer, gathered or not taken yet */
 
     /* The answer. */
     struct sr_buf reply;
@@ -95,7 +95,7 @@ struct rpc_call {
     size_t reply_left;   /* how much it still has to fetch */
     /* Of a stream (stream_response.c): messages are in reply, each with its prefix. */
     bool streams;               /* its headers have been sent */
-    bool wants_space;            /* a message was refused: kick the service when there is room */
+    bool wants_space;           /* a message was refused: kick the service when there is room */
     enum sr_grpc_code end_code; /* once it is answered */
     struct sr_buf end_text;     /* as it is sent; empty: none */
 };

@@ -94,7 +94,7 @@ void rpc_connection_close(struct rpc_connection *connection, bool abort)
 void rpc_connection_reject(struct rpc_connection *connection, const char *reason)
 {
     rpc_loop_log_client(connection->loop, "connection refused",
-                      sr_stream_peer_address(connection->stream), reason);
+                        sr_stream_peer_address(connection->stream), reason);
     rpc_connection_close(connection, true);
 }
 
@@ -174,7 +174,7 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
     ssize_t failure = rpc_protocol_receive(connection, data, size);
     if (failure < 0) {
         rpc_loop_log_client(connection->loop, "connection closed", sr_stream_peer_address(stream),
-                          nghttp2_strerror((int)failure));
+                            nghttp2_strerror((int)failure));
         rpc_connection_flush(connection); /* its GOAWAY */
         rpc_connection_close(connection, false);
         return;
@@ -271,8 +271,8 @@ static bool send_frames(struct rpc_connection *connection)
                           : rpc_http1_exchange(connection->http1, PRODUCE_BYTES, &more);
     if (failure < 0) {
         rpc_loop_log_client(connection->loop, "connection closed",
-                          sr_stream_peer_address(connection->stream),
-                          nghttp2_strerror((int)failure));
+                            sr_stream_peer_address(connection->stream),
+                            nghttp2_strerror((int)failure));
         rpc_connection_close(connection, true);
         return false;
     }
@@ -360,7 +360,7 @@ static void check_keepalive(struct rpc_connection *connection, uint64_t now_ns)
     }
     if (now_ns - connection->active_ns > 2 * KEEPALIVE_NS) {
         rpc_loop_log_client(connection->loop, "connection closed",
-                          sr_stream_peer_address(connection->stream), "the client went silent");
+                            sr_stream_peer_address(connection->stream), "the client went silent");
         rpc_connection_close(connection, true);
         return;
     }
@@ -379,13 +379,14 @@ void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
     if (!connection->has_preface) {
         if (now_ns - connection->accepted_ns > SR_HANDSHAKE_TIMEOUT_MS * 1000000ULL) {
             rpc_loop_log_client(connection->loop, "connection closed",
-                              sr_stream_peer_address(connection->stream),
-                              "no HTTP/2 preface in time");
+                                sr_stream_peer_address(connection->stream),
+                                "no HTTP/2 preface in time");
             rpc_connection_close(connection, true);
         }
         return;
     }
-    if (connection->drain == RPC_DRAIN_NOTIFIED && now_ns - connection->drain_ns > DRAIN_NOTICE_NS) {
+    if (connection->drain == RPC_DRAIN_NOTIFIED &&
+        now_ns - connection->drain_ns > DRAIN_NOTICE_NS) {
         rpc_connection_drain(connection);
     }
     if (connection->ready_count + connection->unadmitted_count > 0) {

@@ -142,7 +142,8 @@ static void send_head(struct rpc_http1 *http1)
 {
     static const char chunked[] = "transfer-encoding: chunked\r\n";
     static const char close_header[] = "connection: close\r\n";
-    static const char keep_alive_header[] = "connection: keep-alive\r\n"; /* HTTP/1.0 wants to be told */
+    static const char keep_alive_header[] =
+        "connection: keep-alive\r\n"; /* HTTP/1.0 wants to be told */
     if (!http1->has_length && http1->has_chunks) {
         sr_buf_append(&http1->head, chunked, strlen(chunked));
     }
@@ -152,7 +153,9 @@ static void send_head(struct rpc_http1 *http1)
     if (nghttp2_session_check_request_allowed(http1->client) == 0) {
         http1->keep_alive = false; /* the node is going to stop */
     }
-    const char *line = !http1->keep_alive ? close_header : http1->has_chunks ? "" : keep_alive_header;
+    const char *line = !http1->keep_alive  ? close_header
+                       : http1->has_chunks ? ""
+                                           : keep_alive_header;
     sr_buf_append(&http1->head, line, strlen(line));
     sr_buf_append(&http1->head, "\r\n", 2);
     write_text(http1, http1->head.data, http1->head.size);
@@ -218,8 +221,9 @@ int rpc_http1_exchange(struct rpc_http1 *http1, size_t size, bool *ret_more)
     do {
         http1_parse(http1);
         to_server = move_frames(http1->client, server);
-        to_client =
-            to_server >= 0 && sr_stream_pending(stream) < size ? move_frames(server, http1->client) : 0;
+        to_client = to_server >= 0 && sr_stream_pending(stream) < size
+                        ? move_frames(server, http1->client)
+                        : 0;
     } while (to_server >= 0 && to_client >= 0 && to_server + to_client > 0);
     *ret_more = sr_stream_pending(stream) >= size;
     sr_stream_flush(stream);

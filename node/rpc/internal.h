@@ -131,7 +131,7 @@ void rpc_fail_call(struct sr_call *public_call, enum sr_grpc_code code, const ch
 void rpc_response_begin(struct rpc_call *call, nghttp2_data_source_read_callback read);
 /* Make the trailers grpc-status and grpc-message; returns how many. @ret_trailers borrows @text. */
 size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text,
-                           nghttp2_nv ret_trailers[2]);
+                             nghttp2_nv ret_trailers[2]);
 /* An answer was given to nghttp2, which returned @result. When that is not 0, nghttp2 has no memory
  * left, and the connection is ended. */
 void rpc_response_submitted(struct rpc_call *call, int result);
@@ -139,7 +139,7 @@ void rpc_response_submitted(struct rpc_call *call, int result);
 /* Answer with an error, in one frame, under @http_status, which must be a string literal. A stream
  * that has begun ends with the error. @known as in rpc_metrics_record. */
 void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
-                const char *text, bool known);
+                        const char *text, bool known);
 /* Do not answer, but reset the stream with @error_code. The metrics count @code. */
 void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code);
 /* @frame was sent. If it ends an answer while the client still sends, ask the client to stop. */
@@ -150,7 +150,7 @@ void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *f
 enum rpc_drain {
     RPC_DRAIN_NONE,
     RPC_DRAIN_NOTIFIED, /* the client was warned; it has not answered the ping behind the notice */
-    RPC_DRAIN_FINAL    /* GOAWAY named the last call; the connection ends when the calls are done */
+    RPC_DRAIN_FINAL /* GOAWAY named the last call; the connection ends when the calls are done */
 };
 
 struct rpc_connection {
@@ -165,13 +165,13 @@ struct rpc_connection {
     uint8_t first_bytes[4];   /* until there is a session */
     size_t first_size;
     struct sr_handshake handshake; /* until it is admitted; guest.host stays valid */
-    bool admitted;         /* has a certificate or a login; counts against connections_max */
-    bool is_anonymous;     /* these two as in struct sr_call */
+    bool admitted;     /* has a certificate or a login; counts against connections_max */
+    bool is_anonymous; /* these two as in struct sr_call */
     bool has_logged_in;
     bool has_preface; /* the client's preface and SETTINGS have come */
-    bool closing; /* sr_stream_close was called: nothing is read or sent any more */
-    bool paused;  /* not reading: see connection.c */
-    bool pinged;  /* we asked whether the client is still there */
+    bool closing;     /* sr_stream_close was called: nothing is read or sent any more */
+    bool paused;      /* not reading: see connection.c */
+    bool pinged;      /* we asked whether the client is still there */
     enum rpc_drain drain;
     uint64_t drain_ns;    /* since when */
     uint64_t accepted_ns; /* monotonic */
@@ -189,8 +189,8 @@ struct rpc_connection {
     size_t large_bytes;      /* sum over the calls; at most SR_BUDGET_CONNECTION_BODIES, or one */
     size_t unadmitted_count; /* calls whose window waits for room */
     uint64_t received_bytes; /* of all bodies so far */
-    size_t response_bytes;     /* of answers that nghttp2 has not fetched yet */
-    size_t responses_queued;  /* the number of these answers */
+    size_t response_bytes;   /* of answers that nghttp2 has not fetched yet */
+    size_t responses_queued; /* the number of these answers */
     char actor[SR_ACTOR_BYTES_MAX + 1];
     uint8_t client[SR_CLIENT_BYTES_MAX]; /* as in struct sr_call */
     size_t client_size;
@@ -305,7 +305,7 @@ void rpc_loop_arm(struct rpc_loop *loop);
 void rpc_loop_connection_closed(struct rpc_loop *loop);
 /* Log about a client, at most once a second. */
 void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char *address,
-                       const char *reason);
+                         const char *reason);
 
 /* ---- The listening socket, on loop 0 ---- */
 
@@ -344,8 +344,8 @@ struct sr_rpc {
     struct sr_rpc_metrics metrics;
     struct sr_tls *tls;
     atomic_size_t connections_max;
-    uint32_t message_bytes_max;          /* of a unary call */
-    struct sr_gauge admitted;            /* connections with a certificate */
+    uint32_t message_bytes_max;                      /* of a unary call */
+    struct sr_gauge admitted;                        /* connections with a certificate */
     struct sr_gauge admitted_by_host[SR_HOST_SLOTS]; /* the same for each host */
     struct rpc_acceptor acceptor;
     bool running;

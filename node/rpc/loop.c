@@ -21,9 +21,9 @@
 #define MAILBOX_COUNT_MAX 65536
 #define CONTROL_COUNT_MAX 65536
 /* At the end, connections get this long to take what is queued for them. */
-#define STOP_GRACE_NS         (1000ULL * 1000000ULL)
-#define DROPPED_CA_GRACE_NS   (3000ULL * 1000000ULL)
-#define LOG_INTERVAL_NS (1000ULL * 1000000ULL)
+#define STOP_GRACE_NS       (1000ULL * 1000000ULL)
+#define DROPPED_CA_GRACE_NS (3000ULL * 1000000ULL)
+#define LOG_INTERVAL_NS     (1000ULL * 1000000ULL)
 
 static void wake_loop(void *arg)
 {
@@ -243,7 +243,7 @@ static void on_tick(uv_timer_t *timer)
 }
 
 void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char *address,
-                       const char *reason)
+                         const char *reason)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
     if (loop->logged_ns != 0 && now_ns - loop->logged_ns < LOG_INTERVAL_NS) {

@@ -93,8 +93,9 @@ static bool decompress(struct rpc_call *call)
     }
     char text[SR_ERR_TEXT_MAX + 64];
     snprintf(text, sizeof(text), "grpc: received message after decompression: %s", err.text);
-    rpc_respond_status(call, "200", status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL,
-               text, false);
+    rpc_respond_status(call, "200",
+                       status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL, text,
+                       false);
     return false;
 }
 
@@ -172,8 +173,7 @@ void rpc_request_dispatch_ready(struct rpc_connection *connection)
 {
     struct rpc_call *next = NULL;
     for (struct rpc_call *call = oldest_ready(connection);
-         call != NULL && connection->ready_count > 0 && !responses_full(connection);
-         call = next) {
+         call != NULL && connection->ready_count > 0 && !responses_full(connection); call = next) {
         next = call->next;
         if (call->state == RPC_CALL_READY && rpc_budget_can_dispatch(call)) {
             connection->ready_count--;
@@ -276,8 +276,8 @@ static void end_of_request(struct rpc_call *call)
     } else if (call->state == RPC_CALL_BODY && call->json != NULL) {
         message_complete(call);
     } else if (call->state == RPC_CALL_BODY) {
-        rpc_respond_status(call, "200", SR_GRPC_UNKNOWN, call->prefix_size == 0 ? "EOF" : "unexpected EOF",
-                   false);
+        rpc_respond_status(call, "200", SR_GRPC_UNKNOWN,
+                           call->prefix_size == 0 ? "EOF" : "unexpected EOF", false);
     }
 }
 

@@ -191,14 +191,15 @@ bool rpc_request_reject_headers(struct rpc_call *call)
     struct sr_bytes content_type = {call->content_type.data, call->content_type.size};
     call->is_web = !grpc_is_content_type(content_type);
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
-        rpc_respond_status(call, "431", SR_GRPC_RESOURCE_EXHAUSTED, "the request's headers are too large",
-                   false);
+        rpc_respond_status(call, "431", SR_GRPC_RESOURCE_EXHAUSTED,
+                           "the request's headers are too large", false);
     } else if (call->malformed || !call->has_path || !call->has_method) {
         rpc_response_reset(call, NGHTTP2_PROTOCOL_ERROR, SR_GRPC_INTERNAL);
     } else if (call->is_web && rpc_web_begin(call)) {
         return true;
     } else if (call->method != RPC_POST) {
-        rpc_respond_status(call, "405", SR_GRPC_INTERNAL, "the request's method must be POST", false);
+        rpc_respond_status(call, "405", SR_GRPC_INTERNAL, "the request's method must be POST",
+                           false);
     } else if (call->timeout_malformed) {
         rpc_respond_status(call, "400", SR_GRPC_INTERNAL, "malformed grpc-timeout", false);
     } else if (call->request_id_malformed) {

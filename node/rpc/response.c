@@ -117,7 +117,7 @@ void rpc_response_begin(struct rpc_call *call, nghttp2_data_source_read_callback
     nghttp2_nv headers[] = {constant_header(":status", "200"), content_type_header(call)};
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = read};
     rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
-                                                       headers, 2, &provider));
+                                                         headers, 2, &provider));
 }
 
 static void reply_once(struct sr_call *public_call, struct sr_buf *message)
@@ -139,7 +139,8 @@ static void reply_once(struct sr_call *public_call, struct sr_buf *message)
     rpc_response_begin(call, read_reply);
 }
 
-size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text, nghttp2_nv ret_trailers[2])
+size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text,
+                             nghttp2_nv ret_trailers[2])
 {
     ret_trailers[0] = constant_header("grpc-status", code_texts[code]);
     ret_trailers[1] = rpc_copied_header("grpc-message", text);
@@ -147,7 +148,7 @@ size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text, nghtt
 }
 
 void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
-                const char *text, bool known)
+                        const char *text, bool known)
 {
     sr_check(call->state != RPC_CALL_RESPONDED && (unsigned)code < SR_RPC_CODES);
     if (call->streams) {
@@ -168,7 +169,7 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_
         constant_header("grpc-status", code_texts[code]),
         rpc_copied_header("grpc-message", (struct sr_bytes){encoded.data, encoded.size})};
     rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
-                                                       headers, encoded.size == 0 ? 3 : 4, NULL));
+                                                         headers, encoded.size == 0 ? 3 : 4, NULL));
     sr_buf_close(&encoded);
 }
 
@@ -201,8 +202,8 @@ void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc
     rpc_call_finish(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, false);
     rpc_response_submitted(call,
-                         nghttp2_submit_rst_stream(call->connection->session, NGHTTP2_FLAG_NONE,
-                                                   call->stream_id, error_code));
+                           nghttp2_submit_rst_stream(call->connection->session, NGHTTP2_FLAG_NONE,
+                                                     call->stream_id, error_code));
 }
 
 void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *frame)

@@ -122,8 +122,8 @@ struct sr_rpc_metrics {
     struct sr_gauge arriving_bytes; /* requests that the service does not have yet */
     struct sr_gauge served_bytes;   /* requests that it has, without reads */
     struct sr_gauge read_bytes;     /* reads that it has; they may take long */
-    struct sr_gauge response_bytes;   /* answers, gathered or not taken yet */
-    struct sr_counter slow_aborts;     /* calls that were ended because the client was too slow */
+    struct sr_gauge response_bytes; /* answers, gathered or not taken yet */
+    struct sr_counter slow_aborts;  /* calls that were ended because the client was too slow */
     struct sr_counter received_bytes;
     struct sr_counter sent_bytes;
     struct sr_rpc_method_metrics methods[SR_RPC_METHODS_MAX];

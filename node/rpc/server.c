@@ -33,7 +33,8 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
     return rpc;
 }
 
-static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *options, struct sr_err *err)
+static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *options,
+                           struct sr_err *err)
 {
     int status = sr_tls_server_new(options->tls, "h2,http/1.1,http/1.0", true, &rpc->tls, err);
     if (status != SR_OK) {

@@ -14,7 +14,7 @@
 #define RESETS_PER_SECOND 1024
 /* How many odd frames nghttp2 accepts, in a burst and then in each second. The limit is high: it is
  * only for clients that never stop, because we stop reading from a client that does not read. */
-#define GLITCH_BURST      65536
+#define GLITCH_BURST        65536
 #define GLITCHES_PER_SECOND 8192
 /* How many answers to PING and SETTINGS may wait when the client does not read. */
 #define ACKS_WAITING_MAX 1000

@@ -77,7 +77,8 @@ static size_t begin_adding(struct rpc_call *call)
     if (call->reply_left == 0 || call->reply_offset > call->reply.size / 2) {
         sr_buf_consume(&call->reply, call->reply_offset);
         call->reply_offset = 0;
-        call->transfer_started_ns = sr_clock_monotonic_ns(); /* budget.c measures the rate from here */
+        call->transfer_started_ns =
+            sr_clock_monotonic_ns(); /* budget.c measures the rate from here */
     }
     return call->reply.size;
 }

@@ -24,7 +24,7 @@ bool rpc_web_next_value(struct rpc_call *call, size_t at, struct sr_bytes *ret);
 extern const struct sr_call_operations rpc_web_operations;
 /* Answer with @body, which is taken over. @status and @type are literals. */
 void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
-                    struct sr_buf *body);
+                     struct sr_buf *body);
 void rpc_web_respond_text(struct rpc_call *call, const char *status, const char *text);
 /* Answer a call that has been left with an error. @status is that of gRPC, where it is 200 for the
  * errors of the service. */

@@ -66,8 +66,8 @@ static void add_header(struct head *head, const char *name, const char *value)
 }
 
 /* @read NULL: there is no body. @length SIZE_MAX: it is not known. */
-static void begin_response(struct rpc_call *call, const char *status, const char *type, size_t length,
-                         nghttp2_data_source_read_callback read)
+static void begin_response(struct rpc_call *call, const char *status, const char *type,
+                           size_t length, nghttp2_data_source_read_callback read)
 {
     struct head head = {.count = 0};
     char length_text[24];
@@ -90,8 +90,8 @@ static void begin_response(struct rpc_call *call, const char *status, const char
     }
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = read};
     rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
-                                                       head.headers, head.count,
-                                                       read == NULL ? NULL : &provider));
+                                                         head.headers, head.count,
+                                                         read == NULL ? NULL : &provider));
 }
 
 /* ---- Answers that are complete ---- */
@@ -120,7 +120,7 @@ static void send_reply(struct rpc_call *call, const char *status, const char *ty
 }
 
 void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
-                    struct sr_buf *body)
+                     struct sr_buf *body)
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
     rpc_call_finish(call);

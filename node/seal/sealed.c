@@ -22,8 +22,8 @@
 #include "node/datadir/unrecorded.h"
 #include "node/seal/seal.h"
 
-#define TICK_MS             200
-#define REQUEST_MS          2000
+#define TICK_MS            200
+#define REQUEST_MS         2000
 #define TICKS_PER_LOG_LINE 300
 
 static struct {
@@ -127,7 +127,8 @@ static void set_up(const char *path, struct sr_err *err)
         (sealed.config != NULL || sr_config_load(path, &sealed.config, err) == SR_OK)) {
         open_port(sealed.config, err);
     }
-    sealed.is_marked = sealed.is_marked || sr_seal_marker_write(sealed.dir, sealed.note, err) == SR_OK;
+    sealed.is_marked =
+        sealed.is_marked || sr_seal_marker_write(sealed.dir, sealed.note, err) == SR_OK;
     if (sealed.listener < 0 &&
         (sealed.lock >= 0 || sr_datadir_lock(sealed.dir, &sealed.lock, err) == SR_OK)) {
         sealed.listener = sr_unseal_socket(sealed.dir, true);
@@ -234,7 +235,7 @@ static int audit_attempt(const struct sr_err *failure, struct sr_err *err)
     (void)snprintf(text, sizeof(text), "%s by uid %u%s%s", sr_audit_spool_now(now), sealed.peer.uid,
                    failure != NULL ? ": " : "", failure != NULL ? failure->text : "");
     return sr_audit_spool_add(sealed.dir, failure == NULL,
-                             failure == NULL ? "node.unseal" : "node.unseal_failed", text, err);
+                              failure == NULL ? "node.unseal" : "node.unseal_failed", text, err);
 }
 
 void sr_sealed_respond(const struct sr_err *failure)

@@ -28,8 +28,8 @@
 #define STACK_BYTES (64 * 1024)
 #define POLL_MS     100
 /* execve itself may hang before it has killed a thread, on the disk of the binary. */
-#define POLLS_TO_DISCONNECT  5
-#define POLLS_TO_KILL 50
+#define POLLS_TO_DISCONNECT 5
+#define POLLS_TO_KILL       50
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define HAS_WIPER false /* a sanitizer cannot lose its own memory */

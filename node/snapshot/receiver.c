@@ -17,8 +17,8 @@
 #include "node/snapshot/receiver_internal.h"
 
 /* How long a snapshot counts as wanted. The leader says so each second. */
-#define REQUEST_TTL_MS    5000
-#define PAUSE_MAX_MS 30000
+#define REQUEST_TTL_MS 5000
+#define PAUSE_MAX_MS   30000
 
 static uint64_t now_ms(void)
 {

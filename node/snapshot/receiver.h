@@ -53,9 +53,9 @@ struct sr_snapshot_receiver_options {
 };
 
 struct sr_snapshot_receiver_metrics {
-    struct sr_gauge receiving;   /* 1 while one is being fetched */
+    struct sr_gauge receiving;      /* 1 while one is being fetched */
     struct sr_gauge progress_bytes; /* how much of it is here */
-    struct sr_gauge size_bytes; /* its size, about; 0: none */
+    struct sr_gauge size_bytes;     /* its size, about; 0: none */
     struct sr_counter received_bytes;
     struct sr_counter snapshots_received; /* whole and verified */
     struct sr_counter failures;           /* attempts that ended before that */
@@ -64,7 +64,8 @@ struct sr_snapshot_receiver_metrics {
 struct sr_snapshot_receiver *
 sr_snapshot_receiver_start(const struct sr_snapshot_receiver_options *options);
 /* End the receiver's thread. This blocks until the current chunk is done, or until a whole snapshot
- * has been read back. Later calls of sr_snapshot_receiver_request do nothing. NULL is fine, as below.
+ * has been read back. Later calls of sr_snapshot_receiver_request do nothing. NULL is fine, as
+ * below.
  */
 void sr_snapshot_receiver_stop(struct sr_snapshot_receiver *receiver);
 void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver); /* halts it first */

@@ -261,7 +261,8 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
         status = begin_snapshot(attempt, err);
     }
     while (status == SR_OK && !last) {
-        status = is_obsolete(attempt) ? abort_attempt(attempt, err) : receive_chunk(attempt, &last, err);
+        status =
+            is_obsolete(attempt) ? abort_attempt(attempt, err) : receive_chunk(attempt, &last, err);
     }
     return status == SR_OK ? finish_snapshot(attempt, err) : status;
 }

@@ -16,11 +16,11 @@
 #include "base/rate_limit.h"
 #include "node/snapshot/sender_slots.h"
 
-#define KEEP_MS       60000
-#define POLL_MS      100
-#define LOG_INTERVAL_NS  ((uint64_t)10 * 1000 * 1000 * 1000)
+#define KEEP_MS         60000
+#define POLL_MS         100
+#define LOG_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 #define RETRIES_MAX     600 /* how often to try a reader that hits a limit, a slice apart */
-#define REASON_BYTES 256
+#define REASON_BYTES    256
 
 struct sr_snapshot_sender {
     struct sr_snapshot_sender_options options;
@@ -151,7 +151,8 @@ static int next_chunk(struct transfer *transfer, struct sr_snapshot_chunk *ret, 
 /* Count a chunk that was sent. SR_NETWORK: the member has come back on another connection. */
 static int account(struct transfer *transfer, size_t bytes, struct sr_err *err)
 {
-    transfer->is_disconnected = sr_sender_slot_sent(&transfer->sender->slots, transfer->slot, bytes);
+    transfer->is_disconnected =
+        sr_sender_slot_sent(&transfer->sender->slots, transfer->slot, bytes);
     return transfer->is_disconnected
                ? sr_err_set(err, SR_NETWORK, "the member goes on on another connection")
                : SR_OK;
@@ -260,7 +261,8 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
                member, transfer.is_disconnected, err.text);
     }
     if (transfer.slot != NULL) {
-        sr_sender_slot_release(&sender->slots, transfer.slot, transfer.is_disconnected || status == SR_OK);
+        sr_sender_slot_release(&sender->slots, transfer.slot,
+                               transfer.is_disconnected || status == SR_OK);
     }
     report(&transfer, 0, 0);
     sr_gauge_add(&sender->metrics.sending, -1);

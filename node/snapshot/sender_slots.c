@@ -80,7 +80,7 @@ static struct sr_sender_slot *reclaim(struct sr_sender_slots *slots, uint64_t me
 }
 
 struct sr_sender_slot *sr_sender_slot_acquire(struct sr_sender_slots *slots, uint64_t member,
-                                           const struct sr_snapshot_position *position)
+                                              const struct sr_snapshot_position *position)
 {
     pthread_mutex_lock(&slots->mutex);
     struct sr_sender_slot *slot = position->chunk == 0 ? NULL : reclaim(slots, member, position);

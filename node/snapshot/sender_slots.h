@@ -48,7 +48,7 @@ void sr_sender_slots_stop(struct sr_sender_slots *slots); /* none may be in use 
  * an older connection of the member still uses it, wait until that one has noticed. NULL: all are
  * in use. */
 struct sr_sender_slot *sr_sender_slot_acquire(struct sr_sender_slots *slots, uint64_t member,
-                                           const struct sr_snapshot_position *position);
+                                              const struct sr_snapshot_position *position);
 /* @keep: the member may come back for the rest. */
 void sr_sender_slot_release(struct sr_sender_slots *slots, struct sr_sender_slot *slot, bool keep);
 /* Put @reader into the slot, and close the one that was there. NULL: none. */

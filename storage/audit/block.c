@@ -89,8 +89,8 @@ bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audi
         struct sr_bytes field = entry->fields[i];
         size_t max = i == SR_AUDIT_KEYS ? SR_AUDIT_KEYS_BYTES_MAX : SR_AUDIT_FIELD_BYTES_MAX;
         field.size = field.size < max ? field.size : max;
-        if (!sr_bytes_equal(
-                field, (struct sr_bytes){out->data + builder->fields[i].at, builder->fields[i].size})) {
+        if (!sr_bytes_equal(field, (struct sr_bytes){out->data + builder->fields[i].at,
+                                                     builder->fields[i].size})) {
             out->data[mask_at] |= (uint8_t)(1u << i);
             append_varint(out, field.size);
             builder->fields[i].at = out->size;
@@ -111,8 +111,8 @@ static void derive_salt(const uint8_t key[SR_AUDIT_SALT_KEY_BYTES],
 }
 
 struct sr_audit_block sr_audit_builder_finish(struct sr_audit_builder *builder,
-                                         const struct sr_audit_link *head,
-                                         const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES])
+                                              const struct sr_audit_link *head,
+                                              const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES])
 {
     struct sr_audit_block block;
     uint8_t *hash = sr_buf_extend(&builder->bytes, SR_AUDIT_HASH_BYTES);
@@ -159,7 +159,7 @@ int sr_audit_corrupt(struct sr_err *err, uint64_t number, const char *what)
 }
 
 int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_block *block,
-                    struct sr_err *err)
+                          struct sr_err *err)
 {
     uint8_t hash[SR_AUDIT_HASH_BYTES];
     if (block->first != link->number + 1) {

@@ -88,8 +88,8 @@ bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audi
 /* End the block, which has entries and follows @head. Its salt is derived from @salt_key. It is
  * valid until the next entry is added. */
 struct sr_audit_block sr_audit_builder_finish(struct sr_audit_builder *builder,
-                                         const struct sr_audit_link *head,
-                                         const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES]);
+                                              const struct sr_audit_link *head,
+                                              const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES]);
 
 /* Append @block after its size, as streams and files have it. */
 void sr_audit_block_pack(const struct sr_audit_block *block, struct sr_buf *out);
@@ -104,7 +104,7 @@ bool sr_audit_block_read(struct sr_reader *reader, struct sr_audit_block *ret);
 
 /* Move @link over @block. SR_CORRUPT, with kind and place: the block does not follow it. */
 int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_block *block,
-                    struct sr_err *err);
+                          struct sr_err *err);
 
 /* Set @err to SR_CORRUPT, "at entry @number: @what". */
 int sr_audit_corrupt(struct sr_err *err, uint64_t number, const char *what);

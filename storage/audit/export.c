@@ -51,7 +51,7 @@ static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, st
     if (ret->first == number && sr_audit_link_equal(&ret->end, &copy->checkpoint.head) &&
         fgetc(export->file) != EOF) {
         return sr_audit_corrupt(err, ret->end.number + 1,
-                              "replayed: the file goes on behind its head");
+                                "replayed: the file goes on behind its head");
     }
     return SR_OK;
 }

@@ -14,9 +14,9 @@
 #include "storage/keys/signed.h"
 #include "storage/keys/succession.h"
 
-#define PRUNE_RECORD_LABEL  "strongroom audit mark"
-#define CHECKPOINT_LABEL "strongroom audit proof"
-#define PRUNE_RECORD_BYTES  (8 + SR_AUDIT_HASH_BYTES)
+#define PRUNE_RECORD_LABEL "strongroom audit mark"
+#define CHECKPOINT_LABEL   "strongroom audit proof"
+#define PRUNE_RECORD_BYTES (8 + SR_AUDIT_HASH_BYTES)
 
 const char *sr_audit_link_text(const struct sr_audit_link *link, char out[SR_AUDIT_LINK_CHARS])
 {
@@ -37,16 +37,19 @@ bool sr_audit_link_parse(const char *text, struct sr_audit_link *ret)
            size == sizeof(ret->hash);
 }
 
-int sr_audit_prune_record_sign(const struct sr_audit_link *base, const uint8_t seed[SR_SIGNING_BYTES],
-                       struct sr_buf *out, struct sr_err *err)
+int sr_audit_prune_record_sign(const struct sr_audit_link *base,
+                               const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
+                               struct sr_err *err)
 {
     uint8_t payload[PRUNE_RECORD_BYTES];
     sr_put_u64(payload, base->number);
     memcpy(payload + 8, base->hash, SR_AUDIT_HASH_BYTES);
-    return sr_signed_pack(PRUNE_RECORD_LABEL, seed, (struct sr_bytes){payload, sizeof(payload)}, out, err);
+    return sr_signed_pack(PRUNE_RECORD_LABEL, seed, (struct sr_bytes){payload, sizeof(payload)},
+                          out, err);
 }
 
-int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_prune_record *ret, struct sr_err *err)
+int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_prune_record *ret,
+                               struct sr_err *err)
 {
     char link[SR_AUDIT_LINK_CHARS];
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
@@ -68,8 +71,8 @@ int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_pru
 }
 
 int sr_audit_checkpoint_sign(const Strongroom__V1__AuditCheckpoint *message,
-                        const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
-                        struct sr_err *err)
+                             const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
+                             struct sr_err *err)
 {
     uint8_t *payload = sr_alloc(protobuf_c_message_get_packed_size(&message->base));
     size_t size = protobuf_c_message_pack(&message->base, payload);
@@ -94,7 +97,8 @@ static bool parse_links(struct sr_audit_checkpoint *checkpoint)
     return checkpoint->message->n_links > 0;
 }
 
-int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoint *ret, struct sr_err *err)
+int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoint *ret,
+                             struct sr_err *err)
 {
     uint8_t *payload = NULL;
     size_t size = 0;
@@ -122,11 +126,14 @@ void sr_audit_checkpoint_close(struct sr_audit_checkpoint *checkpoint)
     checkpoint->message = NULL;
 }
 
-bool sr_audit_checkpoint_is_signed_by(const struct sr_audit_checkpoint *checkpoint, const char *fingerprint)
+bool sr_audit_checkpoint_is_signed_by(const struct sr_audit_checkpoint *checkpoint,
+                                      const char *fingerprint)
 {
     const uint8_t *key = checkpoint->signer;
-    for (size_t i = checkpoint->message->n_retired_keys; !sr_fingerprint_matches(fingerprint, key); i--) {
-        const Strongroom__RetiredKey *retired = i > 0 ? checkpoint->message->retired_keys[i - 1] : NULL;
+    for (size_t i = checkpoint->message->n_retired_keys; !sr_fingerprint_matches(fingerprint, key);
+         i--) {
+        const Strongroom__RetiredKey *retired =
+            i > 0 ? checkpoint->message->retired_keys[i - 1] : NULL;
         if (retired == NULL || retired->public_key.len != SR_SIGNING_BYTES ||
             retired->signature.len != SR_SIGNATURE_BYTES ||
             !sr_rotation_chain_verify(retired->public_key.data, retired->signature.data, key)) {

@@ -25,16 +25,18 @@ struct sr_audit_prune_record {
 };
 
 /* Append the mark for @base to @out. SR_CRYPTO. */
-int sr_audit_prune_record_sign(const struct sr_audit_link *base, const uint8_t seed[SR_SIGNING_BYTES],
-                       struct sr_buf *out, struct sr_err *err);
+int sr_audit_prune_record_sign(const struct sr_audit_link *base,
+                               const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
+                               struct sr_err *err);
 /* Check the signature of @document. The caller judges the signer. SR_CORRUPT. */
-int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_prune_record *ret, struct sr_err *err);
+int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_prune_record *ret,
+                               struct sr_err *err);
 
 struct sr_audit_checkpoint {
     Strongroom__V1__AuditCheckpoint *message;
     uint8_t signer[SR_SIGNING_BYTES];
-    struct sr_audit_prune_record prune_record;                      /* zeros: nothing was pruned */
-    struct sr_audit_prune_record expiry;                    /* entries from here to @prune_record were moved */
+    struct sr_audit_prune_record prune_record; /* zeros: nothing was pruned */
+    struct sr_audit_prune_record expiry;       /* entries from here to @prune_record were moved */
     struct sr_audit_link links[SR_AUDIT_LINKS_MAX]; /* said->n_links */
     struct sr_audit_link head;
 };
@@ -47,14 +49,17 @@ static inline bool sr_audit_proof_lacks_moved(const struct sr_audit_checkpoint *
 
 /* Append the document of @message to @out. SR_CRYPTO. */
 int sr_audit_checkpoint_sign(const Strongroom__V1__AuditCheckpoint *message,
-                        const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
-                        struct sr_err *err);
+                             const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
+                             struct sr_err *err);
 /* Check the signatures of @document and of its mark. Close @ret, also after SR_CORRUPT. */
-int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoint *ret, struct sr_err *err);
+int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoint *ret,
+                             struct sr_err *err);
 void sr_audit_checkpoint_close(struct sr_audit_checkpoint *checkpoint); /* a zeroed one is fine */
 
-/* Whether the key with @fingerprint has signed @checkpoint, or a line of keys that leads to its signer.
+/* Whether the key with @fingerprint has signed @checkpoint, or a line of keys that leads to its
+ * signer.
  */
-bool sr_audit_checkpoint_is_signed_by(const struct sr_audit_checkpoint *checkpoint, const char *fingerprint);
+bool sr_audit_checkpoint_is_signed_by(const struct sr_audit_checkpoint *checkpoint,
+                                      const char *fingerprint);
 
 #endif

@@ -16,7 +16,7 @@ static int by_number(const void *a, const void *b)
 
 /* @copy has reached or passed @link, which @source vouches for. */
 static int check_link(const struct sr_audit_copy *copy, const struct sr_audit_link *link,
-                uint64_t confirmed, const char *source, struct sr_err *err)
+                      uint64_t confirmed, const char *source, struct sr_err *err)
 {
     if (!sr_audit_link_equal(&copy->at, link)) {
         return sr_err_set(err, SR_CORRUPT,
@@ -28,7 +28,7 @@ static int check_link(const struct sr_audit_copy *copy, const struct sr_audit_li
 }
 
 static int check_anchors(const struct sr_audit_check *check, struct sr_audit_copy *copy,
-                        struct sr_err *err)
+                         struct sr_err *err)
 {
     for (; copy->anchor < check->anchor_count &&
            check->anchors[copy->anchor].link.number <= copy->at.number;
@@ -51,13 +51,14 @@ static int check_checkpoint(struct sr_audit_copy *copy, struct sr_err *err)
     if (link->number > copy->at.number) {
         return SR_OK;
     }
-    uint64_t confirmed = copy->link > 0 ? link[-1].number : copy->checkpoint.prune_record.base.number;
+    uint64_t confirmed =
+        copy->link > 0 ? link[-1].number : copy->checkpoint.prune_record.base.number;
     copy->link++;
     return check_link(copy, link, confirmed, "its proof", err);
 }
 
 static int check_other_copies(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
-                       uint64_t first, struct sr_err *err)
+                              uint64_t first, struct sr_err *err)
 {
     for (size_t i = 0; i < check->copy_count; i++) {
         const struct sr_audit_copy *other = check->copies[i];
@@ -75,9 +76,11 @@ static int check_other_copies(const struct sr_audit_check *check, const struct s
 static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct sr_audit_copy *copy = arg;
-    const char *operation = sr_audit_proof_lacks_moved(&copy->checkpoint) ? "audit.move" : "audit.prune";
+    const char *operation =
+        sr_audit_proof_lacks_moved(&copy->checkpoint) ? "audit.move" : "audit.prune";
     if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of(operation)) &&
-        sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL], sr_bytes_of(copy->checkpoint.prune_record.detail))) {
+        sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL],
+                       sr_bytes_of(copy->checkpoint.prune_record.detail))) {
         copy->prune_entry = entry->number;
     }
 }
@@ -86,12 +89,13 @@ static int check_ends(const struct sr_audit_check *check, const struct sr_audit_
                       struct sr_err *err)
 {
     if (copy->checkpoint.prune_record.base.number > 0 && copy->prune_entry == 0) {
-        return sr_audit_corrupt(err, copy->checkpoint.prune_record.base.number,
-                              "deleted: the log begins after it, and has no entry for its pruning");
+        return sr_audit_corrupt(
+            err, copy->checkpoint.prune_record.base.number,
+            "deleted: the log begins after it, and has no entry for its pruning");
     }
     if (copy->anchor > 0 && copy->confirmed <= copy->checkpoint.prune_record.base.number) {
         return sr_audit_corrupt(err, copy->checkpoint.prune_record.base.number + 1,
-                              "unanchored: it begins there, and no anchor confirms any of it");
+                                "unanchored: it begins there, and no anchor confirms any of it");
     }
     for (size_t i = copy->anchor; i < check->anchor_count; i++) {
         if (check->anchors[i].time_ms < copy->checkpoint.message->time_ms ||

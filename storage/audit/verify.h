@@ -10,7 +10,7 @@
 #include "storage/audit/proof.h"
 
 struct sr_audit_copy {
-    const char *name;            /* for errors */
+    const char *name;                      /* for errors */
     struct sr_audit_checkpoint checkpoint; /* opened */
     /* Get the block after @at, valid until the next call. SR_CORRUPT names the place. */
     int (*next)(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err);

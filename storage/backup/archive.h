@@ -108,9 +108,9 @@ int sr_archive_write_full(struct sr_store *store, const struct sr_archive_option
  * anything was written: compaction has removed some of the changes, so make a full backup.
  * sr_store_keep_after prevents that. */
 int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t until_max,
-                             const struct sr_archive_options *options,
-                             const struct sr_archive_sink *sink, struct sr_archive_info *ret,
-                             struct sr_err *err);
+                                 const struct sr_archive_options *options,
+                                 const struct sr_archive_sink *sink, struct sr_archive_info *ret,
+                                 struct sr_err *err);
 
 /* ---- Reading ---- */
 

@@ -42,7 +42,8 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
         return header_mismatch(err);
     }
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
-        if (sr_system_record_types[id].is_cluster_local && header.system_records[id].packed.size > 0) {
+        if (sr_system_record_types[id].is_cluster_local &&
+            header.system_records[id].packed.size > 0) {
             return sr_err_set(err, SR_CORRUPT, "it carries what may not leave the cluster");
         }
     }
@@ -57,7 +58,7 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
 }
 
 static int check_incremental_header(struct sr_archive_check *check, struct sr_bytes data,
-                                struct sr_err *err)
+                                    struct sr_err *err)
 {
     const struct sr_archive_header *expected = &check->info.header;
     struct sr_incremental_header header;
@@ -148,10 +149,10 @@ static int check_request(struct sr_archive_check *check, const struct sr_dedup_e
 
     if (full) {
         is_valid = is_valid && item->number == position->request &&
-               position->requests < check->request_count && position->versions == 0;
+                   position->requests < check->request_count && position->versions == 0;
     } else {
         is_valid = is_valid && (position->requests == 0 || item->number == position->request) &&
-               item->revision >= check->request_revision;
+                   item->revision >= check->request_revision;
     }
     if (!is_valid) {
         return out_of_order("remembered request", (int64_t)item->number, err);
@@ -211,7 +212,7 @@ static int check_audit(struct sr_archive_check *check, struct sr_reader *reader,
         status = check->position.versions == 0 && sr_audit_block_read(reader, &block)
                      ? sr_audit_link_advance(&check->audit, &block, err)
                      : sr_audit_corrupt(err, check->audit.number + 1,
-                                      "a block is cut, or has no place there");
+                                        "a block is cut, or has no place there");
     } while (status == SR_OK && sr_reader_left(reader) > 0);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
 }

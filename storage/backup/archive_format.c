@@ -97,8 +97,9 @@ int sr_archive_peek(const void *data, size_t size, struct sr_archive_header *ret
 
 /* ---- Pieces ---- */
 
-int sr_archive_cipher_init(struct sr_archive_cipher *cipher, const uint8_t archive_key[SR_KEY_BYTES],
-                         struct sr_bytes header, struct sr_err *err)
+int sr_archive_cipher_init(struct sr_archive_cipher *cipher,
+                           const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes header,
+                           struct sr_err *err)
 {
     struct sr_bytes salt = {header.data + SALT_AT, SR_SALT_BYTES};
     uint8_t key[SR_KEY_BYTES];
@@ -107,20 +108,21 @@ int sr_archive_cipher_init(struct sr_archive_cipher *cipher, const uint8_t archi
     if (EVP_Digest(header.data, header.size, cipher->header_hash, NULL, EVP_sha256(), NULL) != 1) {
         return sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     }
-    status = sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(LABEL), key, err);
+    status =
+        sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(LABEL), key, err);
     if (status == SR_OK) {
         cipher->aead = sr_aead_new(key);
         cipher->digest_key = sr_secret_alloc(SR_KEY_BYTES);
-        status = sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(DIGEST_LABEL),
-                         cipher->digest_key, err);
+        status = sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt,
+                         sr_bytes_of(DIGEST_LABEL), cipher->digest_key, err);
     }
     cipher->block = 0;
     sr_secret_wipe(key, sizeof(key));
     return status;
 }
 
-static int key_hash(const struct sr_archive_cipher *cipher, const char *purpose, const uint8_t hash[32],
-                    uint8_t ret[32], struct sr_err *err)
+static int key_hash(const struct sr_archive_cipher *cipher, const char *purpose,
+                    const uint8_t hash[32], uint8_t ret[32], struct sr_err *err)
 {
     return sr_hkdf((struct sr_bytes){cipher->digest_key, SR_KEY_BYTES}, sr_bytes_of(purpose),
                    (struct sr_bytes){hash, 32}, ret, err);
@@ -151,8 +153,8 @@ static void make_aad(const struct sr_archive_cipher *cipher, const uint8_t *word
     memcpy(aad + 40, word, SR_ARCHIVE_PREFIX_BYTES);
 }
 
-int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *block, size_t size, bool last,
-                          struct sr_err *err)
+int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *block, size_t size,
+                             bool last, struct sr_err *err)
 {
     uint8_t *bytes = block + SR_ARCHIVE_PREFIX_BYTES;
     uint8_t aad[AAD_BYTES];
@@ -162,8 +164,8 @@ int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *block, s
     sr_put_u32(block, (uint32_t)size | (last ? SR_ARCHIVE_LAST : 0));
     make_aad(cipher, block, aad);
     cipher->block = sr_aead_next_counter(cipher->aead);
-    status = sr_aead_encrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->block, aad, sizeof(aad), bytes, size,
-                     bytes, err);
+    status = sr_aead_encrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->block, aad, sizeof(aad),
+                             bytes, size, bytes, err);
     cipher->block++;
     return status;
 }
@@ -176,8 +178,8 @@ int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *block, s
     int status;
 
     make_aad(cipher, block, aad);
-    status = sr_aead_decrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->block, aad, sizeof(aad), bytes, size,
-                       bytes, err);
+    status = sr_aead_decrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->block, aad, sizeof(aad),
+                             bytes, size, bytes, err);
     cipher->block++;
     return status;
 }

@@ -38,8 +38,9 @@ struct sr_archive_cipher {
 };
 
 /* @header: the whole header, wrapped keys included. SR_CRYPTO. */
-int sr_archive_cipher_init(struct sr_archive_cipher *cipher, const uint8_t archive_key[SR_KEY_BYTES],
-                         struct sr_bytes header, struct sr_err *err);
+int sr_archive_cipher_init(struct sr_archive_cipher *cipher,
+                           const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes header,
+                           struct sr_err *err);
 void sr_archive_cipher_close(struct sr_archive_cipher *cipher); /* wipes; a zeroed one is fine */
 
 /* Set the keyed hashes of @info from its plain ones. SR_CRYPTO. */
@@ -47,8 +48,8 @@ int sr_archive_key_hashes(const struct sr_archive_cipher *cipher, struct sr_arch
                           struct sr_err *err);
 
 /* Encrypt @block in place. It has room for the word, then @size bytes, then room for the tag. */
-int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *block, size_t size, bool last,
-                          struct sr_err *err);
+int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *block, size_t size,
+                             bool last, struct sr_err *err);
 /* Decrypt @block in place. Its word says how many bytes it has. SR_CORRUPT. */
 int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *block, struct sr_err *err);
 

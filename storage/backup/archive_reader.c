@@ -86,7 +86,7 @@ static int read_header(struct sr_archive_reader *reader, struct sr_buf *packed, 
 }
 
 static int init_cipher(struct sr_archive_reader *reader, const struct sr_archive_keys *keys,
-                     const struct sr_buf *packed, struct sr_err *err)
+                       const struct sr_buf *packed, struct sr_err *err)
 {
     struct sr_bytes context = {packed->data, SR_ARCHIVE_CONTEXT_BYTES};
     struct sr_bytes wrapped = {packed->data + SR_ARCHIVE_HEADER_BYTES,
@@ -96,7 +96,7 @@ static int init_cipher(struct sr_archive_reader *reader, const struct sr_archive
 
     if (status == SR_OK) {
         status = sr_archive_cipher_init(&reader->cipher, archive_key,
-                                      (struct sr_bytes){packed->data, packed->size}, err);
+                                        (struct sr_bytes){packed->data, packed->size}, err);
     }
     sr_secret_free(archive_key, SR_KEY_BYTES);
     return status;

@@ -43,7 +43,8 @@ static int put_bytes(struct writer *writer, const void *data, size_t size, struc
 }
 
 static int make_header(const struct sr_archive_header *header, const struct sr_archive_keys *keys,
-                       const uint8_t archive_key[SR_KEY_BYTES], struct sr_buf *out, struct sr_err *err)
+                       const uint8_t archive_key[SR_KEY_BYTES], struct sr_buf *out,
+                       struct sr_err *err)
 {
     uint8_t salt[SR_SALT_BYTES];
     struct sr_buf wrapped = {0};
@@ -51,7 +52,8 @@ static int make_header(const struct sr_archive_header *header, const struct sr_a
 
     sr_random_bytes(salt, sizeof(salt));
     sr_archive_header_pack(header, salt, out);
-    status = keys->wrap(keys->arg, archive_key, (struct sr_bytes){out->data, out->size}, &wrapped, err);
+    status =
+        keys->wrap(keys->arg, archive_key, (struct sr_bytes){out->data, out->size}, &wrapped, err);
     if (status == SR_OK && wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
         status = sr_err_set(err, SR_LIMIT, "wrapped keys of %zu bytes", wrapped.size);
     }
@@ -74,7 +76,7 @@ static int begin_archive(struct writer *writer, struct sr_archive_header *header
     status = make_header(header, keys, archive_key, &packed, err);
     if (status == SR_OK) {
         status = sr_archive_cipher_init(&writer->cipher, archive_key,
-                                      (struct sr_bytes){packed.data, packed.size}, err);
+                                        (struct sr_bytes){packed.data, packed.size}, err);
     }
     sr_secret_free(archive_key, SR_KEY_BYTES);
     if (status == SR_OK) {
@@ -272,16 +274,16 @@ int sr_archive_write_full(struct sr_store *store, const struct sr_archive_option
 }
 
 int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t until_max,
-                             const struct sr_archive_options *options,
-                             const struct sr_archive_sink *sink, struct sr_archive_info *ret,
-                             struct sr_err *err)
+                                 const struct sr_archive_options *options,
+                                 const struct sr_archive_sink *sink, struct sr_archive_info *ret,
+                                 struct sr_err *err)
 {
     struct sr_incremental_reader *reader = NULL;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_INCREMENTAL};
     struct sr_incremental_info info;
     int status = sr_incremental_reader_open(
-        store, (struct sr_incremental_bounds){since, until_max, options->audit_since}, options->markers,
-        options->marker_count, options->time_ms, &reader, err);
+        store, (struct sr_incremental_bounds){since, until_max, options->audit_since},
+        options->markers, options->marker_count, options->time_ms, &reader, err);
 
     if (status != SR_OK) {
         return sr_err_prefix(err, "write an archive");
@@ -293,8 +295,8 @@ int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t 
     header.revision = info.until;
     header.index = info.index;
     header.term = info.term;
-    status =
-        write_archive(&(struct stream){reader, next_incremental_chunk}, &header, options, sink, ret, err);
+    status = write_archive(&(struct stream){reader, next_incremental_chunk}, &header, options, sink,
+                           ret, err);
     sr_incremental_reader_close(reader);
     return status;
 }

@@ -88,9 +88,9 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
     queue->size = kept * sizeof(*list);
     reader->rest = (struct sr_reader){0};
     reader->until = until->number;
-    return number <= after
-               ? SR_OK
-               : sr_audit_corrupt(err, number, "deleted: it was moved, and no --from target has it");
+    return number <= after ? SR_OK
+                           : sr_audit_corrupt(err, number,
+                                              "deleted: it was moved, and no --from target has it");
 }
 
 /* ---- Reading ---- */

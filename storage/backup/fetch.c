@@ -30,11 +30,11 @@ struct download {
     struct sr_fetch *fetch;
     const struct sr_manifest *manifest;
     int fd;
-    uint64_t size;      /* that the manifest says */
-    uint64_t offset;    /* end of what is there */
-    EVP_MD_CTX *digest; /* of the current group */
-    bool differs;       /* the group that has just ended does not match */
-    size_t retried_group;       /* the group that was downloaded again; NO_GROUP: none yet */
+    uint64_t size;        /* that the manifest says */
+    uint64_t offset;      /* end of what is there */
+    EVP_MD_CTX *digest;   /* of the current group */
+    bool differs;         /* the group that has just ended does not match */
+    size_t retried_group; /* the group that was downloaded again; NO_GROUP: none yet */
     struct sr_write_behind write_behind;
 };
 
@@ -146,7 +146,7 @@ static int keep_groups(struct download *download, struct sr_err *err)
 /* ---- What is fetched ---- */
 
 static int write_chunk(struct download *download, const uint8_t *data, size_t size,
-                     struct sr_err *err)
+                       struct sr_err *err)
 {
     int failed = sr_file_pwrite(download->fd, data, size, download->offset);
     if (failed == 0 && download->fetch->is_background) {
@@ -314,7 +314,7 @@ static uint64_t size_of(const char *path)
 }
 
 int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
-                  size_t count, uint64_t *ret_needed, uint64_t *ret_free, struct sr_err *err)
+                   size_t count, uint64_t *ret_needed, uint64_t *ret_free, struct sr_err *err)
 {
     struct statvfs disk;
     uint64_t needed = 0;

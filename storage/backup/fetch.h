@@ -26,7 +26,7 @@
 struct sr_fetch {
     struct sr_target *target;
     const char *dir;             /* must exist, and be used by nobody else */
-    bool is_background;               /* others use this disk: write gently (base/write_behind.h) */
+    bool is_background;          /* others use this disk: write gently (base/write_behind.h) */
     const atomic_bool *stopping; /* NULL: never. Set it from any thread: SR_CLOSED, soon */
     /* Called from time to time: @bytes of the archive of @manifest are there. NULL: not called. */
     void (*progress)(void *arg, const struct sr_manifest *manifest, uint64_t bytes);
@@ -49,6 +49,6 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
 /* How many bytes of the @count archives of @manifests are still to be downloaded, and how many
  * bytes are free on the disk. SR_IO. */
 int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
-                  size_t count, uint64_t *ret_needed, uint64_t *ret_free, struct sr_err *err);
+                   size_t count, uint64_t *ret_needed, uint64_t *ret_free, struct sr_err *err);
 
 #endif

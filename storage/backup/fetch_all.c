@@ -76,10 +76,8 @@ int sr_fetch_all(const struct sr_fetch_all *all, const struct sr_manifest *const
 {
     struct download_set set = {
         .all = all, .manifests = manifests, .lock = PTHREAD_MUTEX_INITIALIZER};
-    struct sr_parallel parallel = {.targets = all->targets,
-                                   .stopping = all->fetch->stopping,
-                                   .call = fetch_one,
-                                   .arg = &set};
+    struct sr_parallel parallel = {
+        .targets = all->targets, .stopping = all->fetch->stopping, .call = fetch_one, .arg = &set};
     int status = sr_parallel_run(&parallel, count, ret_failed, err);
     pthread_mutex_destroy(&set.lock);
     sr_check(status != SR_OK || set.completed == count);

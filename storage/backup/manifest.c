@@ -15,8 +15,8 @@
 #include "storage/keys/curves.h"
 #include "storage/keys/signed.h"
 
-#define MANIFEST_LABEL "strongroom manifest 1"
-#define TEST_RESULT_LABEL    "strongroom proof 1"
+#define MANIFEST_LABEL    "strongroom manifest 1"
+#define TEST_RESULT_LABEL "strongroom proof 1"
 
 /* protobuf-c has no const, but only reads what it packs. */
 static ProtobufCBinaryData unconst_bytes(const uint8_t *bytes, size_t size)
@@ -35,7 +35,8 @@ static void add_keys(struct sr_manifest_builder *builder, const struct sr_archiv
     Strongroom__Manifest *manifest = &builder->manifest;
     sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (keyring->secret != NULL) {
-        manifest->wrapping_key_id = unconst_bytes(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
+        manifest->wrapping_key_id =
+            unconst_bytes(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
     }
     for (size_t i = 0; i < keyring->recovery_count; i++) {
         builder->recovery_ids[i] = unconst_bytes(keyring->recovery[i].id, SR_KEY_ID_BYTES);
@@ -44,7 +45,8 @@ static void add_keys(struct sr_manifest_builder *builder, const struct sr_archiv
     manifest->n_recovery_key_ids = keyring->recovery_count;
 }
 
-static void add_digests(struct sr_manifest_builder *builder, const struct sr_archive_digests *digests)
+static void add_digests(struct sr_manifest_builder *builder,
+                        const struct sr_archive_digests *digests)
 {
     Strongroom__Manifest *manifest = &builder->manifest;
     builder->groups = sr_calloc(digests->group_count, sizeof(*builder->groups));
@@ -86,9 +88,9 @@ static void add_info(struct sr_manifest_builder *builder)
 }
 
 void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequence,
-                            const struct sr_archive_info *info,
-                            const struct sr_archive_digests *digests,
-                            const struct sr_archive_keyring *keyring)
+                              const struct sr_archive_info *info,
+                              const struct sr_archive_digests *digests,
+                              const struct sr_archive_keyring *keyring)
 {
     memset(builder, 0, sizeof(*builder));
     strongroom__manifest__init(&builder->manifest);
@@ -104,7 +106,7 @@ void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequ
 }
 
 void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint64_t sequence,
-                              const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
+                                      const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
 {
     strongroom__manifest_link__init(&builder->previous);
     builder->previous.sequence = sequence;
@@ -165,7 +167,8 @@ static int check_key(const struct sr_manifest *manifest, const struct sr_manifes
         memcmp(expect->public_key, manifest->public_key, SR_SIGNING_BYTES) != 0) {
         sr_fingerprint(manifest->public_key, signer);
         sr_fingerprint(expect->public_key, expected);
-        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %s", signer, expected);
+        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %s", signer,
+                          expected);
     }
     if (expect->fingerprint != NULL &&
         !sr_fingerprint_matches(expect->fingerprint, manifest->public_key)) {
@@ -316,8 +319,9 @@ void sr_manifest_free(struct sr_manifest *manifest)
 
 /* ---- Proofs ---- */
 
-int sr_test_result_sign(const Strongroom__RestoreTestResult *result, const uint8_t seed[SR_SIGNING_BYTES],
-                  struct sr_buf *ret_file, struct sr_err *err)
+int sr_test_result_sign(const Strongroom__RestoreTestResult *result,
+                        const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *ret_file,
+                        struct sr_err *err)
 {
     int status = sr_test_result_validate(result, err);
     if (status == SR_OK) {
@@ -341,12 +345,14 @@ static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
                       signer);
 }
 
-static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Strongroom__RestoreTestResult **ret,
-                        struct sr_err *err)
+static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id,
+                              Strongroom__RestoreTestResult **ret, struct sr_err *err)
 {
-    int status = sr_message_check(&strongroom__restore_test_result__descriptor, payload.data, payload.size, err);
+    int status = sr_message_check(&strongroom__restore_test_result__descriptor, payload.data,
+                                  payload.size, err);
     Strongroom__RestoreTestResult *result =
-        status == SR_OK ? strongroom__restore_test_result__unpack(NULL, payload.size, payload.data) : NULL;
+        status == SR_OK ? strongroom__restore_test_result__unpack(NULL, payload.size, payload.data)
+                        : NULL;
     if (result == NULL) {
         return sr_err_set(err, SR_CORRUPT, "impossible: what is signed is no proof");
     }
@@ -371,8 +377,8 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Stro
 }
 
 int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
-                  const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
-                  Strongroom__RestoreTestResult **ret, struct sr_err *err)
+                        const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
+                        Strongroom__RestoreTestResult **ret, struct sr_err *err)
 {
     uint8_t key[SR_SIGNING_BYTES];
     uint8_t *payload = NULL;

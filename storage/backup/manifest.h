@@ -49,7 +49,8 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
 void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                       char ret_prefix[SR_OBJECT_NAME_BYTES_MAX]);
 /* CLUSTERID16HEX/proofs/SEQUENCE10.srp */
-void sr_test_result_name(uint64_t cluster_id, uint64_t sequence, char ret_name[SR_OBJECT_NAME_BYTES_MAX]);
+void sr_test_result_name(uint64_t cluster_id, uint64_t sequence,
+                         char ret_name[SR_OBJECT_NAME_BYTES_MAX]);
 
 struct sr_object_parts {
     uint64_t cluster_id;
@@ -71,22 +72,22 @@ struct sr_manifest_builder {
     uint8_t state_hash[32];
     ProtobufCBinaryData recovery_ids[SR_RECOVERY_KEYS_MAX];
     struct sr_archive_info info;
-    ProtobufCBinaryData *groups;                        /* freed by sr_manifest_builder_close */
+    ProtobufCBinaryData *groups; /* freed by sr_manifest_builder_close */
     Strongroom__RetiredKey previous_keys[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
     Strongroom__RetiredKey *previous_key_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 /* Fill in what the archive says of itself: format, kind, ids, revisions, hashes, size, digests,
- * object name, and the key ids of @keyring. @digests and @keyring are borrowed until close. The caller
- * sets the rest of draft->manifest: cluster_name, member_id, target, base_archive_id, kept,
+ * object name, and the key ids of @keyring. @digests and @keyring are borrowed until close. The
+ * caller sets the rest of draft->manifest: cluster_name, member_id, target, base_archive_id, kept,
  * oldest_sequence, region, begun_ms, ended_ms, and newest_change_ms if it has a better value. */
 void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequence,
-                            const struct sr_archive_info *info,
-                            const struct sr_archive_digests *digests,
-                            const struct sr_archive_keyring *keyring);
+                              const struct sr_archive_info *info,
+                              const struct sr_archive_digests *digests,
+                              const struct sr_archive_keyring *keyring);
 /* Chain the manifest to the one before it, of the same target and kind. Do not call this for the
  * first one. @sha256 is borrowed. */
 void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint64_t sequence,
-                              const uint8_t sha256[SR_MANIFEST_HASH_BYTES]);
+                                      const uint8_t sha256[SR_MANIFEST_HASH_BYTES]);
 void sr_manifest_builder_close(struct sr_manifest_builder *builder);
 
 /* Check @manifest, sign it with the Ed25519 key of @seed, and append the file to @ret_file. The
@@ -154,13 +155,14 @@ int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_m
 
 /* ---- Proofs ---- */
 
-int sr_test_result_sign(const Strongroom__RestoreTestResult *result, const uint8_t seed[SR_SIGNING_BYTES],
-                  struct sr_buf *ret_file, struct sr_err *err);
-/* Check and unpack @file. Free the result with strongroom__restore_test_result__free_unpacked(*ret, NULL). The
- * proof must belong to @cluster_id (0: any). One of the @key_count keys must have signed it: the
- * cluster's, or one of its recovery keys. SR_CORRUPT, SR_REJECTED, SR_FORMAT, SR_CRYPTO. */
+int sr_test_result_sign(const Strongroom__RestoreTestResult *result,
+                        const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *ret_file,
+                        struct sr_err *err);
+/* Check and unpack @file. Free the result with strongroom__restore_test_result__free_unpacked(*ret,
+ * NULL). The proof must belong to @cluster_id (0: any). One of the @key_count keys must have signed
+ * it: the cluster's, or one of its recovery keys. SR_CORRUPT, SR_REJECTED, SR_FORMAT, SR_CRYPTO. */
 int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
-                  const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
-                  Strongroom__RestoreTestResult **ret, struct sr_err *err);
+                        const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
+                        Strongroom__RestoreTestResult **ret, struct sr_err *err);
 
 #endif

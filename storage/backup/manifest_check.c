@@ -164,7 +164,8 @@ static void record_missing(struct chain *chain, uint64_t sequence)
 
 /* The manifest that @link names is missing. That is fine if it was pruned: then the older ones are
  * gone too, or are leftovers from before the oldest one that the newest manifest names. */
-static int handle_missing_link(struct chain *chain, const Strongroom__ManifestLink *link, struct sr_err *err)
+static int handle_missing_link(struct chain *chain, const Strongroom__ManifestLink *link,
+                               struct sr_err *err)
 {
     uint64_t oldest = chain->list[chain->count - 1]->body->oldest_sequence;
     if (oldest != 0 && link->sequence < oldest) {

@@ -176,15 +176,15 @@ static int check_links(const Strongroom__Manifest *manifest, struct sr_err *err)
 static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
     bool is_valid = manifest->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
-                is_hash_or_none(&manifest->incremental_sha256) &&
-                (manifest->incremental_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
+                    is_hash_or_none(&manifest->incremental_sha256) &&
+                    (manifest->incremental_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
     for (size_t i = 0; is_valid && i < manifest->n_retired_keys; i++) {
         is_valid = manifest->retired_keys[i]->public_key.len == SR_SIGNING_BYTES &&
-               manifest->retired_keys[i]->signature.len == SR_SIGNATURE_BYTES;
+                   manifest->retired_keys[i]->signature.len == SR_SIGNATURE_BYTES;
     }
     for (size_t i = 0; is_valid && i < manifest->n_renamed_sha256; i++) {
         is_valid = manifest->kind == SR_ARCHIVE_FULL && i < SR_BACKUP_RENAMED_MAX &&
-               manifest->renamed_sha256[i].len == SR_MANIFEST_HASH_BYTES;
+                   manifest->renamed_sha256[i].len == SR_MANIFEST_HASH_BYTES;
     }
     return is_valid ? SR_OK : invalid(err, "what it says of keys and changes before is impossible");
 }

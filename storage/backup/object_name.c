@@ -48,7 +48,8 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
     (void)stpcpy(at, type == SR_OBJECT_ARCHIVE ? ".sra" : ".srm");
 }
 
-void sr_test_result_name(uint64_t cluster_id, uint64_t sequence, char ret_name[SR_OBJECT_NAME_BYTES_MAX])
+void sr_test_result_name(uint64_t cluster_id, uint64_t sequence,
+                         char ret_name[SR_OBJECT_NAME_BYTES_MAX])
 {
     (void)snprintf(ret_name, SR_OBJECT_NAME_BYTES_MAX, "%016" PRIx64 "/proofs/%010" PRIu64 ".srp",
                    cluster_id, sequence);
@@ -77,8 +78,8 @@ static unsigned digit_of(char character)
 }
 
 /* Read between @min_digits and @max_digits digits, as many as there are. */
-static inline bool parse_number(const char **at, unsigned base, size_t min_digits, size_t max_digits,
-                               uint64_t *ret)
+static inline bool parse_number(const char **at, unsigned base, size_t min_digits,
+                                size_t max_digits, uint64_t *ret)
 {
     const char *text = *at;
     uint64_t number = 0;

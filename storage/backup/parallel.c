@@ -35,8 +35,8 @@ static bool is_stopped(const struct sr_parallel *parallel)
 static bool next_index(struct pool *pool, size_t *ret_index)
 {
     pthread_mutex_lock(&pool->lock);
-    bool has_next = pool->next < pool->count && pool->failed == pool->count &&
-                   !is_stopped(pool->parallel);
+    bool has_next =
+        pool->next < pool->count && pool->failed == pool->count && !is_stopped(pool->parallel);
     if (has_next) {
         *ret_index = pool->next++;
     }

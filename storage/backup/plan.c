@@ -95,7 +95,8 @@ static bool should_read_more(struct sr_planner *planner, const struct sr_manifes
 /* @manifest is by another signer. If the caller asked for a signer, skip it; otherwise stop. */
 static bool handle_unknown_signer(struct sr_planner *planner, struct sr_manifest *manifest)
 {
-    bool is_signer_pinned = planner->options->public_key != NULL || planner->options->signed_by != NULL;
+    bool is_signer_pinned =
+        planner->options->public_key != NULL || planner->options->signed_by != NULL;
     if (is_signer_pinned) {
         sr_plan_skip(planner, manifest);
         return true;
@@ -154,11 +155,13 @@ static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
                                    planner->incremental_count - first, add_incremental, err);
     }
     if (status == SR_OK && planner->unknown_signer.status != SR_OK) {
-        status = sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
+        status =
+            sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
     }
     if (status == SR_OK) {
         sr_plan_resolve_links(planner);
-        plan->incremental_count = sr_plan_filter_trusted(planner, plan->incrementals, plan->incremental_count);
+        plan->incremental_count =
+            sr_plan_filter_trusted(planner, plan->incrementals, plan->incremental_count);
     }
     return status;
 }
@@ -176,8 +179,8 @@ static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
     if (count == 0) {
         return SR_OK;
     }
-    struct sr_manifest **list =
-        sr_memdup(plan->incrementals + first, count * sizeof(struct sr_manifest *)); /* it is sorted */
+    struct sr_manifest **list = sr_memdup(plan->incrementals + first,
+                                          count * sizeof(struct sr_manifest *)); /* it is sorted */
     bool has_older = planner->incrementals[0].revision <= plan->revision;
     int status = sr_plan_chain(planner, list, count, has_older, err);
     sr_free(list);
@@ -268,13 +271,13 @@ static int build_plan(struct sr_planner *planner, struct sr_err *err)
 }
 
 int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
-                      struct sr_plan **ret, struct sr_err *err)
+                            struct sr_plan **ret, struct sr_err *err)
 {
     sr_check(options->revision == 0 || options->time_ms == 0);
     struct sr_planner planner = {.targets = targets,
-                                   .target = targets.list[0],
-                                   .options = options,
-                                   .plan = sr_zalloc(sizeof(struct sr_plan))};
+                                 .target = targets.list[0],
+                                 .options = options,
+                                 .plan = sr_zalloc(sizeof(struct sr_plan))};
     planner.plan->until_revision = options->revision;
     planner.plan->until_ms = options->time_ms;
     int status = build_plan(&planner, err);
@@ -285,8 +288,8 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
     return status;
 }
 
-int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
-                 struct sr_err *err)
+int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,
+                   struct sr_plan **ret, struct sr_err *err)
 {
     return sr_plan_create_parallel((struct sr_targets){&target, 1}, options, ret, err);
 }

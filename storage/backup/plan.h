@@ -32,7 +32,7 @@
 
 /* The most clusters that a plan lists. There may be more under one prefix. */
 #define SR_PLAN_CLUSTERS_MAX 64
-#define SR_PLAN_WARNINGS_MAX    64
+#define SR_PLAN_WARNINGS_MAX 64
 
 /* An archive that is known to be damaged. */
 struct sr_plan_exclusion {
@@ -93,9 +93,9 @@ struct sr_plan {
     char *warnings[SR_PLAN_WARNINGS_MAX];
     size_t warning_count;
     size_t warnings_dropped; /* this many more had no room */
-    size_t rejected;   /* with salvage: manifests that were refused */
-    size_t unreadable; /* manifests that the target refuses to return */
-    size_t foreign;    /* manifests by other signers, or for other targets */
+    size_t rejected;         /* with salvage: manifests that were refused */
+    size_t unreadable;       /* manifests that the target refuses to return */
+    size_t foreign;          /* manifests by other signers, or for other targets */
 };
 
 /* Make a plan for @target. Free @ret with sr_plan_free in any case: after a failure its clusters
@@ -103,12 +103,12 @@ struct sr_plan {
  * SR_NOT_FOUND: nothing is there, or nothing reaches the bound. SR_INVALID: there are several
  * clusters. SR_CORRUPT, SR_REJECTED, SR_FORMAT: see storage/backup/manifest.h. Any other status
  * comes from the target. */
-int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
-                 struct sr_err *err);
+int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,
+                   struct sr_plan **ret, struct sr_err *err);
 /* The same with several connections to one place. Each has a thread and fetches manifests at the
  * same time. */
 int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
-                      struct sr_plan **ret, struct sr_err *err);
+                            struct sr_plan **ret, struct sr_err *err);
 void sr_plan_free(struct sr_plan *plan); /* NULL is fine */
 
 /* The full backup that the plan starts with. */

@@ -20,7 +20,8 @@
         0                                                                                          \
     }
 
-static bool is_eligible_base(const struct sr_restore_options *options, const struct sr_manifest *manifest)
+static bool is_eligible_base(const struct sr_restore_options *options,
+                             const struct sr_manifest *manifest)
 {
     return (options->sequence == 0 || manifest->body->sequence == options->sequence) &&
            (options->revision == 0 || manifest->body->until_revision <= options->revision) &&
@@ -32,13 +33,14 @@ static int reject_base(const struct sr_planner *planner, struct sr_err *err)
     const struct sr_restore_options *options = planner->options;
     const struct sr_manifest *oldest = planner->plan->full[0];
     if (options->sequence != 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "snapshot %" PRIu64 " is not there", options->sequence);
+        return sr_err_set(err, SR_NOT_FOUND, "snapshot %" PRIu64 " is not there",
+                          options->sequence);
     }
-    return sr_err_set(err, SR_NOT_FOUND,
-                      "%s is before the oldest snapshot that is there, which has revision %" PRId64
-                      " of %s",
-                      options->revision != 0 ? "that revision" : sr_rfc3339_text(options->time_ms, TEXT),
-                      oldest->body->until_revision, sr_rfc3339_text(sr_plan_time(oldest), TEXT));
+    return sr_err_set(
+        err, SR_NOT_FOUND,
+        "%s is before the oldest snapshot that is there, which has revision %" PRId64 " of %s",
+        options->revision != 0 ? "that revision" : sr_rfc3339_text(options->time_ms, TEXT),
+        oldest->body->until_revision, sr_rfc3339_text(sr_plan_time(oldest), TEXT));
 }
 
 /* @ms: when the content of @base was written, as far as that is known. */
@@ -117,8 +119,8 @@ void sr_plan_revise_base(struct sr_planner *planner)
             continue;
         }
         if (candidate->body->until_revision < planner->from_revision ||
-            (earliest != NULL &&
-             !is_connected(plan, candidate->body->until_revision, earliest->body->until_revision))) {
+            (earliest != NULL && !is_connected(plan, candidate->body->until_revision,
+                                               earliest->body->until_revision))) {
             break;
         }
         earliest = candidate;

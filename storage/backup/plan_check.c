@@ -48,7 +48,8 @@ int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
     if (status == SR_OK && last->body->until_revision >= plan->newest_revision) {
         plan->newest_revision = last->body->until_revision;
         plan->newest_ms = sr_plan_time(last);
-        (void)snprintf(plan->newest_keys, sizeof(plan->newest_keys), "%s", last->body->subject_keys);
+        (void)snprintf(plan->newest_keys, sizeof(plan->newest_keys), "%s",
+                       last->body->subject_keys);
     }
     sr_manifest_free(newest);
     return status;
@@ -74,7 +75,8 @@ bool sr_plan_reaches_bound(const struct sr_planner *planner)
     if (options->time_ms == 0) {
         return options->revision != 0 && planner->plan->revision >= options->revision;
     }
-    return planner->reached_ms >= options->time_ms || has_backup_of(planner->plan, options->time_ms);
+    return planner->reached_ms >= options->time_ms ||
+           has_backup_of(planner->plan, options->time_ms);
 }
 
 static int check_age(const struct sr_planner *planner, struct sr_err *err)
@@ -174,8 +176,8 @@ int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, str
 {
     const struct sr_err *cause = &planner->unreadable;
     const struct sr_plan *plan = planner->plan;
-    bool reaches = plan->step_count > 0 &&
-                   (sr_plan_reaches_bound(planner) || planner->unreadable_revision <= plan->revision);
+    bool reaches = plan->step_count > 0 && (sr_plan_reaches_bound(planner) ||
+                                            planner->unreadable_revision <= plan->revision);
     bool is_missing = status == SR_CORRUPT || status == SR_NOT_FOUND || status == SR_OK;
     if (cause->status == SR_OK || planner->options->salvage || !is_missing || reaches) {
         return status;

@@ -29,9 +29,9 @@
 struct timeline {
     const struct sr_plan *plan;
     struct sr_plan_timestamp *times; /* for plan->changes, as far as they were judged */
-    size_t *kept;               /* those whose times ascend */
+    size_t *kept;                    /* those whose times ascend */
     size_t count;
-    uint64_t skew_ms; /* the clock is this slow, */
+    uint64_t skew_ms;   /* the clock is this slow, */
     uint64_t member_id; /* that of this member, which makes the backups */
     size_t ran_backwards;
     int64_t revision; /* where they first ran backwards */
@@ -109,7 +109,8 @@ static uint64_t estimate_skew(const struct timeline *timeline, size_t at, uint64
 static bool is_repeated(const struct timeline *timeline, size_t at)
 {
     struct sr_manifest *const *incrementals = timeline->plan->incrementals;
-    return at > 0 && incrementals[at]->body->until_revision <= incrementals[at - 1]->body->until_revision;
+    return at > 0 &&
+           incrementals[at]->body->until_revision <= incrementals[at - 1]->body->until_revision;
 }
 
 static void correct_time(struct timeline *timeline, size_t at)
@@ -120,8 +121,8 @@ static void correct_time(struct timeline *timeline, size_t at)
     uint64_t ms = adjusted_time(timeline, at);
     if (is_before(ms, top_ms(timeline, 0))) {
         timeline->revision = timeline->ran_backwards++ == 0
-                                ? timeline->plan->incrementals[at]->body->until_revision
-                                : timeline->revision;
+                                 ? timeline->plan->incrementals[at]->body->until_revision
+                                 : timeline->revision;
         if (!were_ahead(timeline, at, ms)) {
             uint64_t by_ms = estimate_skew(timeline, at, ms);
             timeline->skew_ms += by_ms;
@@ -141,7 +142,8 @@ static void bound_dropped_times(struct timeline *timeline)
             next_ms = timeline->times[i].latest_ms;
             left--;
         } else {
-            timeline->times[i] = (struct sr_plan_timestamp){.latest_ms = next_ms, .is_unreliable = true};
+            timeline->times[i] =
+                (struct sr_plan_timestamp){.latest_ms = next_ms, .is_unreliable = true};
         }
     }
 }

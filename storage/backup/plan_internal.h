@@ -19,16 +19,16 @@
 /* When the changes of an incremental backup were written. */
 struct sr_plan_timestamp {
     uint64_t latest_ms; /* at the latest; UINT64_MAX: not known */
-    uint64_t skew_ms; /* how far the clock behind these times was slow */
-    bool is_unreliable;    /* these times mean nothing */
+    uint64_t skew_ms;   /* how far the clock behind these times was slow */
+    bool is_unreliable; /* these times mean nothing */
 };
 
 /* Who signed a manifest. */
 enum sr_plan_signer {
-    SR_PLAN_SIGNER_TRUSTED,  /* believed */
-    SR_PLAN_SIGNER_RETIRED,  /* a key that a removed member knows: trusted only where trusted manifests
-                         * lead to it */
-    SR_PLAN_SIGNER_UNKNOWN /* somebody else, as far as one can tell */
+    SR_PLAN_SIGNER_TRUSTED, /* believed */
+    SR_PLAN_SIGNER_RETIRED, /* a key that a removed member knows: trusted only where trusted
+                             * manifests lead to it */
+    SR_PLAN_SIGNER_UNKNOWN  /* somebody else, as far as one can tell */
 };
 
 struct sr_planner {
@@ -41,21 +41,21 @@ struct sr_planner {
     size_t full_count;
     struct sr_object_parts *incrementals; /* likewise, by revision */
     size_t incremental_count;
-    struct sr_err unreadable;    /* why the newest unreadable manifest cannot be read; 0: none */
-    int64_t unreadable_revision; /* the revision in its name */
-    struct sr_err foreign;       /* why the first manifest was skipped: its signer or its target */
-    struct sr_err unknown_signer;      /* an unknown signer, while the caller asked for none */
-    struct sr_buf keys;          /* plan_signer.c: the signer, and the keys before and after it */
+    struct sr_err unreadable;     /* why the newest unreadable manifest cannot be read; 0: none */
+    int64_t unreadable_revision;  /* the revision in its name */
+    struct sr_err foreign;        /* why the first manifest was skipped: its signer or its target */
+    struct sr_err unknown_signer; /* an unknown signer, while the caller asked for none */
+    struct sr_buf keys;           /* plan_signer.c: the signer, and the keys before and after it */
     uint8_t last_key[SR_SIGNING_BYTES]; /* the newest of these keys */
-    bool has_retired;                    /* there was a key before it */
+    bool has_retired;                   /* there was a key before it */
     bool has_successor;                 /* the signer that was asked for has a successor */
-    struct sr_buf referenced;                /* SHA-256 that trusted manifests name, still to be read */
-    struct sr_buf links;             /* later manifests, read only for what they name */
-    bool is_linking;                   /* only vouchers are read now */
+    struct sr_buf referenced;           /* SHA-256 that trusted manifests name, still to be read */
+    struct sr_buf links;                /* later manifests, read only for what they name */
+    bool is_linking;                    /* only vouchers are read now */
     int64_t needed_revision;            /* the last backup that is needed ends here */
     int64_t from_revision;              /* incremental backups after it are opened */
-    size_t past_bound;                      /* with a time bound: this many in a row are later */
-    struct sr_plan_timestamp *times;         /* of plan->changes */
+    size_t past_bound;                  /* with a time bound: this many in a row are later */
+    struct sr_plan_timestamp *times;    /* of plan->changes */
     uint64_t reached_ms;                /* by the steps so far; UINT64_MAX: the next is too late */
 };
 
@@ -113,8 +113,8 @@ uint64_t sr_plan_latest_ms(const struct sr_planner *planner, const struct sr_man
 /* Decide who signs for the cluster, by the manifests of full backups in @list, sorted by sequence.
  * SR_REJECTED: there are two signers, and the caller asked for none. An empty list is fine: then
  * every signer is a stranger. */
-int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const *list,
-                          size_t count, struct sr_err *err);
+int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const *list, size_t count,
+                          struct sr_err *err);
 enum sr_plan_signer sr_plan_signer(struct sr_planner *planner, const struct sr_manifest *manifest);
 /* Whether @manifest is trusted: the signer signed it, or a trusted manifest names it. */
 bool sr_plan_is_trusted(struct sr_planner *planner, const struct sr_manifest *manifest);
@@ -125,13 +125,13 @@ size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **l
 /* Release @manifest, which is not trusted. The first one leaves a note. */
 void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest);
 /* SR_REJECTED: a stranger signed @manifest, and the caller asked for no signer. */
-int sr_plan_reject_unknown_signer(const struct sr_planner *planner, const struct sr_manifest *manifest,
-                            struct sr_err *err);
+int sr_plan_reject_unknown_signer(const struct sr_planner *planner,
+                                  const struct sr_manifest *manifest, struct sr_err *err);
 /* Take ownership of the next manifest after those that are needed, and remember what it names.
  * False: it is trusted itself, so no more are needed. */
 bool sr_plan_add_link(struct sr_planner *planner, struct sr_manifest *manifest);
-/* Use what sr_plan_add_link has remembered. Call it before sr_plan_filter_trusted for the manifests that are
- * needed. */
+/* Use what sr_plan_add_link has remembered. Call it before sr_plan_filter_trusted for the manifests
+ * that are needed. */
 void sr_plan_resolve_links(struct sr_planner *planner);
 void sr_plan_signer_close(struct sr_planner *planner);
 
@@ -148,7 +148,7 @@ typedef bool (*sr_plan_visit_cb)(struct sr_planner *planner, struct sr_manifest 
 /* Call sr_plan_open for each of @list, in this order, until @visit needs no more. Manifests are
  * fetched ahead, on one thread for each target; the result is the same as if they were fetched one
  * by one. */
-int sr_plan_open_each(struct sr_planner *planner, const struct sr_object_parts *list,
-                      size_t count, sr_plan_visit_cb visit, struct sr_err *err);
+int sr_plan_open_each(struct sr_planner *planner, const struct sr_object_parts *list, size_t count,
+                      sr_plan_visit_cb visit, struct sr_err *err);
 
 #endif

@@ -53,10 +53,12 @@ static bool is_rejection(int status)
     return status == SR_CORRUPT || status == SR_REJECTED || status == SR_FORMAT;
 }
 
-static bool is_excluded(const struct sr_restore_options *options, const struct sr_object_parts *parts)
+static bool is_excluded(const struct sr_restore_options *options,
+                        const struct sr_object_parts *parts)
 {
     for (size_t i = 0; options->salvage && i < options->excluded_count; i++) {
-        if (options->excluded[i].kind == parts->kind && options->excluded[i].sequence == parts->sequence) {
+        if (options->excluded[i].kind == parts->kind &&
+            options->excluded[i].sequence == parts->sequence) {
             return true;
         }
     }
@@ -113,7 +115,7 @@ static int open_fetched(struct sr_planner *planner, const struct sr_object_parts
 }
 
 static int skip_unreadable(struct sr_planner *planner, const struct sr_object_parts *parts,
-                     const struct sr_err *cause)
+                           const struct sr_err *cause)
 {
     if (planner->unreadable.status == SR_OK) {
         sr_plan_warn(planner->plan, "cannot be read: %s", cause->text);
@@ -127,8 +129,8 @@ static int skip_unreadable(struct sr_planner *planner, const struct sr_object_pa
 }
 
 static int validate_manifest(struct sr_planner *planner, const struct sr_object_parts *parts,
-                          const struct fetched *fetched, struct sr_manifest **ret,
-                          struct sr_err *err)
+                             const struct fetched *fetched, struct sr_manifest **ret,
+                             struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_err local = {0};
@@ -210,8 +212,8 @@ static size_t batch_max(const struct sr_planner *planner)
 static bool may_be_last(const struct sr_planner *planner, const struct sr_object_parts *parts)
 {
     const struct sr_restore_options *options = planner->options;
-    return parts->kind == SR_ARCHIVE_INCREMENTAL && options->revision != 0 && !planner->is_linking &&
-           parts->revision >= options->revision;
+    return parts->kind == SR_ARCHIVE_INCREMENTAL && options->revision != 0 &&
+           !planner->is_linking && parts->revision >= options->revision;
 }
 
 static size_t batch_size(const struct sr_planner *planner, const struct sr_object_parts *list,
@@ -226,7 +228,7 @@ static size_t batch_size(const struct sr_planner *planner, const struct sr_objec
 }
 
 static int visit_batch(struct batch *batch, struct sr_planner *planner, sr_plan_visit_cb visit,
-                      bool *ret_done, struct sr_err *err)
+                       bool *ret_done, struct sr_err *err)
 {
     int status = SR_OK;
     for (size_t i = 0; status == SR_OK && !*ret_done && i < batch->count; i++) {
@@ -239,15 +241,14 @@ static int visit_batch(struct batch *batch, struct sr_planner *planner, sr_plan_
     return status;
 }
 
-static int open_batch(struct sr_planner *planner, const struct sr_object_parts *list,
-                      size_t count, sr_plan_visit_cb visit, bool *ret_done, struct sr_err *err)
+static int open_batch(struct sr_planner *planner, const struct sr_object_parts *list, size_t count,
+                      sr_plan_visit_cb visit, bool *ret_done, struct sr_err *err)
 {
     struct batch batch = {.planner = planner,
                           .list = list,
                           .count = count,
                           .fetched = sr_calloc(count, sizeof(struct fetched))};
-    struct sr_parallel parallel = {
-        .targets = planner->targets, .call = fetch_ahead, .arg = &batch};
+    struct sr_parallel parallel = {.targets = planner->targets, .call = fetch_ahead, .arg = &batch};
     (void)sr_parallel_run(&parallel, count, NULL, NULL); /* visit_batch reports failures */
     int status = visit_batch(&batch, planner, visit, ret_done, err);
     for (size_t i = 0; i < count; i++) {
@@ -257,8 +258,8 @@ static int open_batch(struct sr_planner *planner, const struct sr_object_parts *
     return status;
 }
 
-int sr_plan_open_each(struct sr_planner *planner, const struct sr_object_parts *list,
-                      size_t count, sr_plan_visit_cb visit, struct sr_err *err)
+int sr_plan_open_each(struct sr_planner *planner, const struct sr_object_parts *list, size_t count,
+                      sr_plan_visit_cb visit, struct sr_err *err)
 {
     bool done = false;
     int status = SR_OK;

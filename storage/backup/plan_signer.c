@@ -42,7 +42,8 @@ static bool is_signer_pinned(const struct sr_restore_options *options)
     return options->public_key != NULL || options->signed_by != NULL;
 }
 
-static bool matches_pin(const struct sr_restore_options *options, const uint8_t key[SR_SIGNING_BYTES])
+static bool matches_pin(const struct sr_restore_options *options,
+                        const uint8_t key[SR_SIGNING_BYTES])
 {
     return (options->public_key == NULL || is_same(options->public_key, key)) &&
            (options->signed_by == NULL || sr_fingerprint_matches(options->signed_by, key));
@@ -72,7 +73,7 @@ static void add_key(struct sr_planner *planner, const uint8_t key[SR_SIGNING_BYT
 
 /* Who signed @manifest, which is now the last of the line, and those before it, as @by. */
 static void add_key_chain(struct sr_planner *planner, const struct sr_manifest *manifest,
-                     enum sr_plan_signer by)
+                          enum sr_plan_signer by)
 {
     add_key(planner, manifest->public_key, SR_PLAN_SIGNER_TRUSTED);
     memcpy(planner->last_key, manifest->public_key, SR_SIGNING_BYTES);
@@ -84,7 +85,7 @@ static void add_key_chain(struct sr_planner *planner, const struct sr_manifest *
 
 /* The newest by who was asked for; NULL: there is none. */
 static const struct sr_manifest *find_pinned(const struct sr_restore_options *options,
-                                                struct sr_manifest *const *list, size_t count)
+                                             struct sr_manifest *const *list, size_t count)
 {
     while (count > 0 && !matches_pin(options, list[count - 1]->public_key)) {
         count--;
@@ -105,8 +106,8 @@ static const struct sr_manifest *find_last(struct sr_manifest *const *list, size
     return last;
 }
 
-static int reject_two_signers(const struct sr_manifest *candidate, const uint8_t key[SR_SIGNING_BYTES],
-                      struct sr_err *err)
+static int reject_two_signers(const struct sr_manifest *candidate,
+                              const uint8_t key[SR_SIGNING_BYTES], struct sr_err *err)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
     char other[SR_FINGERPRINT_CHARS + 1];
@@ -120,7 +121,7 @@ static int reject_two_signers(const struct sr_manifest *candidate, const uint8_t
 
 /* Whether all others are followed by @signer. */
 static int check_key_chain(const struct sr_manifest *signer, struct sr_manifest *const *list,
-                      size_t count, struct sr_err *err)
+                           size_t count, struct sr_err *err)
 {
     const struct sr_manifest *good = signer;
     for (size_t i = 0; i < count; i++) {
@@ -134,13 +135,14 @@ static int check_key_chain(const struct sr_manifest *signer, struct sr_manifest 
     return SR_OK;
 }
 
-int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const *list,
-                          size_t count, struct sr_err *err)
+int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const *list, size_t count,
+                          struct sr_err *err)
 {
     const struct sr_restore_options *options = planner->options;
-    const struct sr_manifest *signer = count == 0               ? NULL
-                                       : is_signer_pinned(options) ? find_pinned(options, list, count)
-                                                                : find_last(list, count);
+    const struct sr_manifest *signer = count == 0 ? NULL
+                                       : is_signer_pinned(options)
+                                           ? find_pinned(options, list, count)
+                                           : find_last(list, count);
     if (signer == NULL) {
         return SR_OK; /* all are by strangers */
     }
@@ -168,13 +170,13 @@ static bool accept_successor(struct sr_planner *planner, const struct sr_manifes
 enum sr_plan_signer sr_plan_signer(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     const struct known_key *known = find_key(planner, manifest->public_key);
-    return known != NULL                 ? known->by
+    return known != NULL                         ? known->by
            : accept_successor(planner, manifest) ? SR_PLAN_SIGNER_TRUSTED
-                                         : SR_PLAN_SIGNER_UNKNOWN;
+                                                 : SR_PLAN_SIGNER_UNKNOWN;
 }
 
-int sr_plan_reject_unknown_signer(const struct sr_planner *planner, const struct sr_manifest *manifest,
-                            struct sr_err *err)
+int sr_plan_reject_unknown_signer(const struct sr_planner *planner,
+                                  const struct sr_manifest *manifest, struct sr_err *err)
 {
     return reject_two_signers(manifest, planner->last_key, err);
 }
@@ -182,7 +184,7 @@ int sr_plan_reject_unknown_signer(const struct sr_planner *planner, const struct
 /* ---- Passing over ---- */
 
 static int explain_skip(const struct sr_planner *planner, const struct sr_manifest *manifest,
-                   struct sr_err *err)
+                        struct sr_err *err)
 {
     const struct sr_restore_options *options = planner->options;
     const struct known_key *known = find_key(planner, manifest->public_key);
@@ -238,7 +240,7 @@ void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
 
 /* The digests are sorted. *ret_at is the offset where @sha256 is, or where it belongs. */
 static bool find_reference(const struct sr_planner *planner,
-                       const uint8_t sha256[SR_MANIFEST_HASH_BYTES], size_t *ret_at)
+                           const uint8_t sha256[SR_MANIFEST_HASH_BYTES], size_t *ret_at)
 {
     size_t low = 0;
     size_t high = planner->referenced.size / SR_MANIFEST_HASH_BYTES;
@@ -294,7 +296,8 @@ static void reference_all(struct sr_planner *planner, const Strongroom__Manifest
 }
 
 /* Whether it was named. Nobody names it once more: newer ones have been looked at before. */
-static bool remove_reference(struct sr_planner *planner, const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
+static bool remove_reference(struct sr_planner *planner,
+                             const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
 {
     struct sr_buf *referenced = &planner->referenced;
     size_t at = 0;
@@ -302,7 +305,8 @@ static bool remove_reference(struct sr_planner *planner, const uint8_t sha256[SR
         return false;
     }
     referenced->size -= SR_MANIFEST_HASH_BYTES;
-    memmove(referenced->data + at, referenced->data + at + SR_MANIFEST_HASH_BYTES, referenced->size - at);
+    memmove(referenced->data + at, referenced->data + at + SR_MANIFEST_HASH_BYTES,
+            referenced->size - at);
     return true;
 }
 
@@ -344,7 +348,7 @@ bool sr_plan_add_link(struct sr_planner *planner, struct sr_manifest *manifest)
 {
     const Strongroom__ManifestLink *previous = manifest->body->previous;
     struct chain_link chain_link = {.has_previous = previous != NULL,
-                              .is_trusted = sr_plan_is_trusted(planner, manifest)};
+                                    .is_trusted = sr_plan_is_trusted(planner, manifest)};
     memcpy(chain_link.sha256, manifest->sha256, sizeof(chain_link.sha256));
     if (previous != NULL) {
         memcpy(chain_link.previous, previous->sha256.data, sizeof(chain_link.previous));

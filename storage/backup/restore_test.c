@@ -30,7 +30,7 @@ static bool is_stopped(const struct test_run *test_run)
 }
 
 static void report_progress(const struct test_run *test_run, const char *phase, uint64_t done,
-                          uint64_t size)
+                            uint64_t size)
 {
     if (test_run->options->progress != NULL) {
         test_run->options->progress(test_run->options->arg, phase, done, size);
@@ -86,10 +86,10 @@ static int plan_once(struct test_run *test_run, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
     struct sr_restore_options plan_options = {.cluster_id = options->cluster_id,
-                                .signed_by = options->fingerprint,
-                                .public_key = options->public_key,
-                                .target = options->target_name,
-                                .sequence = options->sequence};
+                                              .signed_by = options->fingerprint,
+                                              .public_key = options->public_key,
+                                              .target = options->target_name,
+                                              .sequence = options->sequence};
     report_progress(test_run, "looking at what is there", 0, 0);
     sr_plan_free(test_run->plan);
     test_run->plan = NULL;
@@ -154,7 +154,7 @@ static void on_stage(void *arg, size_t number, uint64_t bytes)
 {
     const struct test_run *test_run = arg;
     report_progress(arg, number == 0 ? "restoring the snapshot" : "restoring changes", bytes,
-                  test_run->plan->steps[number]->body->size);
+                    test_run->plan->steps[number]->body->size);
 }
 
 static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct sr_err *err)
@@ -207,7 +207,7 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
 {
     struct sr_err other = {0};
     bool is_fault = status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
-                   status == SR_FORMAT;
+                    status == SR_FORMAT;
     /* The cluster's own secret must decrypt its backups; a recovery key may be foreign. */
     is_fault = is_fault || (status == SR_KEY && test_run->options->keys.secret != NULL);
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
@@ -277,11 +277,11 @@ int sr_restore_test(const struct sr_restore_test_options *options,
     struct sr_err ignored = {0};
     struct test_run test_run = {.options = options, .result = sr_zalloc(sizeof(*test_run.result))};
     test_run.fetch = (struct sr_fetch){.target = options->target,
-                                      .dir = test_run.fetched,
-                                      .is_background = true,
-                                      .stopping = options->stop,
-                                      .progress = on_fetch,
-                                      .arg = &test_run};
+                                       .dir = test_run.fetched,
+                                       .is_background = true,
+                                       .stopping = options->stop,
+                                       .progress = on_fetch,
+                                       .arg = &test_run};
     start_test(&test_run);
     int status = finish_test(&test_run, run_test(&test_run, err), err);
     sr_plan_free(test_run.plan);

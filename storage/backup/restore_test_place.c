@@ -23,8 +23,8 @@ int sr_restore_test_check_space(struct test_run *test_run, struct sr_err *err)
     const struct sr_plan *plan = test_run->plan;
     uint64_t needed_bytes = 0;
     uint64_t free_bytes = 0;
-    int status =
-        sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes, &free_bytes, err);
+    int status = sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes,
+                                &free_bytes, err);
     uint64_t restored = (SPACE_FACTOR - 1) * needed_bytes;
     needed_bytes += restored > options->state_bytes ? restored : options->state_bytes;
     needed_bytes += options->disk_reserve_bytes;
@@ -61,8 +61,8 @@ static int make_keyring(struct test_run *test_run, struct sr_err *err)
     sr_random_bytes(&test_run->member_id, sizeof(test_run->member_id));
     test_run->cluster_id |= 1;
     test_run->member_id |= 1;
-    int status =
-        sr_keyring_create(test_run->keyring_path, master_key, test_run->cluster_id, test_run->member_id, err);
+    int status = sr_keyring_create(test_run->keyring_path, master_key, test_run->cluster_id,
+                                   test_run->member_id, err);
     if (status == SR_OK) {
         status = sr_keyring_open(test_run->keyring_path, master_key, test_run->cluster_id,
                                  test_run->member_id, &test_run->keyring, err);

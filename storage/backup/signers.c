@@ -44,8 +44,8 @@ void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__Back
                      const uint8_t signer[SR_SIGNING_BYTES])
 {
     Strongroom__Manifest *manifest = &builder->manifest;
-    size_t max =
-        manifest->kind == SR_ARCHIVE_FULL ? SR_BACKUP_RETIRED_KEYS_MAX : SR_INCREMENTAL_RETIRED_KEYS_MAX;
+    size_t max = manifest->kind == SR_ARCHIVE_FULL ? SR_BACKUP_RETIRED_KEYS_MAX
+                                                   : SR_INCREMENTAL_RETIRED_KEYS_MAX;
     size_t before = count_before(catalog, signer);
     size_t first = before > max ? before - max : 0;
     sr_check(catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX);
@@ -63,7 +63,8 @@ void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__Back
          i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
         if (chain->kind == SR_ARCHIVE_INCREMENTAL && strcmp(chain->target, manifest->target) == 0) {
-            manifest->incremental_sha256 = chain->last_manifest_sha256; /* empty: there are none yet */
+            manifest->incremental_sha256 =
+                chain->last_manifest_sha256; /* empty: there are none yet */
         }
     }
 }

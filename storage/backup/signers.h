@@ -12,8 +12,8 @@
 /* Whether who signed @manifest came after @key, as @key and all between them have signed. */
 bool sr_signers_include(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES]);
 
-/* Say in @builder who signed before @signer, as @catalog knows, and, in a full backup, which changes
- * were the last. Nothing while there was no other key. @catalog must outlive @builder. */
+/* Say in @builder who signed before @signer, as @catalog knows, and, in a full backup, which
+ * changes were the last. Nothing while there was no other key. @catalog must outlive @builder. */
 void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__BackupCatalog *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES]);
 

@@ -48,9 +48,9 @@ struct sr_stage_result {
 };
 
 /* Run the restore. The directory is worthless unless this returns SR_OK.
- * SR_KEY: the keys do not decrypt an archive. SR_REJECTED: an archive is swapped, or does not follow
- * the one before. SR_CORRUPT: an archive, or the restored state, does not match the manifests.
- * SR_NOT_FOUND: the wanted time is before everything that is there. SR_NO_SPACE, SR_IO,
+ * SR_KEY: the keys do not decrypt an archive. SR_REJECTED: an archive is swapped, or does not
+ * follow the one before. SR_CORRUPT: an archive, or the restored state, does not match the
+ * manifests. SR_NOT_FOUND: the wanted time is before everything that is there. SR_NO_SPACE, SR_IO,
  * SR_CLOSED. */
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err);
 

@@ -116,7 +116,7 @@ int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struc
 /* ---- Archives ---- */
 
 static int check_continuity(const struct sr_staged *staged, const struct sr_archive_header *header,
-                   struct sr_err *err)
+                            struct sr_err *err)
 {
     bool full = header->kind == SR_ARCHIVE_FULL;
     int64_t bound = staged->options.until_revision;

@@ -28,8 +28,8 @@ struct sr_staged_options {
     uint64_t from_cluster_id;                 /* of the archives */
     struct sr_bytes configuration;            /* of the new cluster, as libraft packs it; copied */
     struct sr_bytes membership; /* its packed cluster record; empty: the leader makes it */
-    int64_t until_revision; /* stop at this revision; 0: no bound */
-    uint64_t until_ms;      /* stop at the state of this time; 0: no bound */
+    int64_t until_revision;     /* stop at this revision; 0: no bound */
+    uint64_t until_ms;          /* stop at the state of this time; 0: no bound */
     /* Added to the last revision. Clients may have seen later revisions that are lost with the old
      * cluster. The bump keeps them from taking a new revision for one of those. */
     int64_t revision_bump;

@@ -232,7 +232,7 @@ static int put_marker(struct sr_staged *staged, struct sr_bytes data, struct sr_
 }
 
 int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
-                          struct sr_err *err)
+                              struct sr_err *err)
 {
     struct sr_incremental_header header = {0};
     int status = SR_OK;

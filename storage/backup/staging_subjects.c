@@ -25,7 +25,7 @@ struct sweep {
     struct sr_subject_patterns patterns;
     bool must_compact; /* a version, live or not, has no key, or is erased but readable */
     struct sr_buf plain;
-    struct sr_buf to_delete;          /* names, each behind its size u16 */
+    struct sr_buf to_delete;       /* names, each behind its size u16 */
     struct sr_buf erased, keyless; /* the same names by cause, as keys of an audit entry */
 
     int64_t revision; /* the next version is at or after (revision, sub) */
@@ -42,16 +42,18 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
     uint8_t random[SR_KEY_BYTES];
     int status = erasure_state.size == 0
                      ? SR_OK
-                     : sr_system_record_import(store, SR_SYSTEM_ERASURE, erasure_state, (struct sr_bytes){0}, err);
+                     : sr_system_record_import(store, SR_SYSTEM_ERASURE, erasure_state,
+                                               (struct sr_bytes){0}, err);
     if (status != SR_OK || store->system_records[SR_SYSTEM_ERASURE] == NULL) {
         return status;
     }
     sr_subject_patterns_update(&sweep->patterns, store->system_records[SR_SYSTEM_ERASURE]);
     sr_random_bytes(random, sizeof(random));
-    status = sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
-                                erasure_state.size > 0 ? sr_read_bytes(&reader, sr_reader_left(&reader))
-                                                : (struct sr_bytes){random, sizeof(random)},
-                                err);
+    status =
+        sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
+                           erasure_state.size > 0 ? sr_read_bytes(&reader, sr_reader_left(&reader))
+                                                  : (struct sr_bytes){random, sizeof(random)},
+                           err);
     sr_secret_wipe(random, sizeof(random));
     return status;
 }
@@ -181,8 +183,8 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
 static int begin_epoch(struct sweep *sweep, struct sr_err *err)
 {
     Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
-    Strongroom__ErasureChange command = {.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE,
-                                        .configure = &configure};
+    Strongroom__ErasureChange command = {
+        .change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE, .configure = &configure};
     struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
     struct sr_reply ignored = {0};
     enum sr_api_error error = SR_API_NONE;
@@ -202,7 +204,8 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     struct sr_store *store = staged->writer->store;
     struct sweep sweep = {.staged = staged, .store = store};
     int status = import_keys(&sweep, staged->options.subject_keys, err);
-    if (status != SR_OK || (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted)) {
+    if (status != SR_OK ||
+        (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted)) {
         return status;
     }
     status = sr_pin_begin(store, &staged->pin, err);

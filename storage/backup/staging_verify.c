@@ -59,7 +59,8 @@ static int read_batch(struct readback *readback, struct sr_err *err)
     return status;
 }
 
-static int compare_sums(struct sr_staged *staged, const struct readback *readback, struct sr_err *err)
+static int compare_sums(struct sr_staged *staged, const struct readback *readback,
+                        struct sr_err *err)
 {
     uint8_t put[EVP_MAX_MD_SIZE];
     uint8_t found[EVP_MAX_MD_SIZE];

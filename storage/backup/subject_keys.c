@@ -73,8 +73,8 @@ static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState e
     return status;
 }
 
-static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *keyring, struct sr_buf *file,
-                      struct sr_buf *ret_wrapped, struct sr_err *err)
+static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *keyring,
+                             struct sr_buf *file, struct sr_buf *ret_wrapped, struct sr_err *err)
 {
     struct sr_archive_keys keys = sr_archive_keys_of(keyring);
     uint8_t key[SR_KEY_BYTES];
@@ -85,8 +85,8 @@ static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *
     sr_secret_wipe(key, sizeof(key));
     (void)sr_buf_extend(file, SR_AEAD_TAG_BYTES);
     if (status == SR_OK) {
-        status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size, file->data,
-                         err);
+        status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size,
+                                 file->data, err);
     }
     sr_aead_free(aead);
     return status;
@@ -143,7 +143,8 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          struct sr_err *err)
 {
     int status = pack_plain(name->point, *erasure_state, table, ret_file, err);
-    return status == SR_OK ? sr_object_encrypt(name->text, keyring, catalog, ret_file, err) : status;
+    return status == SR_OK ? sr_object_encrypt(name->text, keyring, catalog, ret_file, err)
+                           : status;
 }
 
 /* ---- Opening ---- */
@@ -152,7 +153,7 @@ static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer
                        const char *fingerprint)
 {
     Strongroom__Manifest chain = {.retired_keys = body->retired_keys,
-                                 .n_retired_keys = body->n_retired_keys};
+                                  .n_retired_keys = body->n_retired_keys};
     struct sr_manifest signers = {.body = &chain};
     const uint8_t *known = NULL;
     memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
@@ -186,11 +187,13 @@ static int check_body(const Strongroom__SubjectKeys *body, const char *name,
 }
 
 static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
-                  const struct sr_archive_keyring *keyring, struct sr_buf *file, struct sr_err *err)
+                   const struct sr_archive_keyring *keyring, struct sr_buf *file,
+                   struct sr_err *err)
 {
     struct sr_archive_keys keys = sr_archive_keys_of(keyring);
     uint8_t key[SR_KEY_BYTES];
-    if (keyring->secret != NULL && memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
+    if (keyring->secret != NULL &&
+        memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
         return sr_err_set(err, SR_AGAIN, "the archive secret has changed meanwhile");
     }
     int status = keys.unwrap(keys.arg, (struct sr_bytes){body->wrapped.data, body->wrapped.len},
@@ -202,7 +205,7 @@ static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_
     sr_secret_wipe(key, sizeof(key));
     file->size -= SR_AEAD_TAG_BYTES;
     status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,
-                       file->data, err);
+                             file->data, err);
     sr_aead_free(aead);
     return status;
 }

@@ -53,8 +53,9 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
 /* In place of a fingerprint, for a caller that authenticates the content by a trusted hash. */
 extern const char SR_OBJECT_ANY_SIGNER[];
 
-/* Make the object @name of @erasure_state and @table, for the keys of @keyring, in the empty @ret_file, which
- * the caller wipes. @catalog says who signed before. SR_REJECTED: as sr_subjects_pack. SR_CRYPTO.
+/* Make the object @name of @erasure_state and @table, for the keys of @keyring, in the empty
+ * @ret_file, which the caller wipes. @catalog says who signed before. SR_REJECTED: as
+ * sr_subjects_pack. SR_CRYPTO.
  */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
@@ -62,8 +63,8 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err);
 /* Check that @file is the object @name, signed by the key with @fingerprint or by one that has
- * followed it. With @keyring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive secret
- * of @keyring has been replaced. */
+ * followed it. With @keyring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive
+ * secret of @keyring has been replaced. */
 int sr_subject_keys_open(const char *name, const char *fingerprint,
                          const struct sr_archive_keyring *keyring, struct sr_buf *file,
                          struct sr_err *err);
@@ -85,11 +86,12 @@ struct sr_subject_source {
 
 /* Raise @needed, zeros at first, to the object that a manifest has @named, if that is newer. */
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
-/* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of the
- * backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_subject_keys_get. */
+/* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of
+ * the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_subject_keys_get. */
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
                           const struct sr_subject_keys_name *needed, const char *fingerprint,
-                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err);
+                          struct sr_archive_keyring keyring, struct sr_buf *ret,
+                          struct sr_err *err);
 /* The same for all manifests that @plan has seen. @ret stays empty if it goes without keys. */
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
                         struct sr_target *target, struct sr_archive_keyring keyring,

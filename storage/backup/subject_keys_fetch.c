@@ -101,8 +101,8 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
                 (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
                 continue;
             }
-            int got = sr_subject_keys_get(target, name->text, fingerprint, has_key ? &keyring : NULL,
-                                          ret, &cause);
+            int got = sr_subject_keys_get(target, name->text, fingerprint,
+                                          has_key ? &keyring : NULL, ret, &cause);
             /* A whole one for other recovery keys is not lost, and none of an earlier epoch
              * replaces it. */
             min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;
@@ -130,7 +130,8 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     if (needed.point.epoch == 0) {
         return SR_OK;
     }
-    int status = sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, keyring, ret, err);
+    int status =
+        sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, keyring, ret, err);
     return source->drops_keyless && (status == SR_NOT_FOUND || status == SR_CORRUPT) ? SR_OK
                                                                                      : status;
 }

@@ -27,8 +27,8 @@ struct verifier {
     struct sr_subject_keys_name needed;
     struct sr_manifest **list; /* that are being checked */
     size_t count;              /* that are opened */
-    int64_t max_revision;             /* the highest revision of all manifests */
-    bool has_unknown_signers;        /* and a note says so */
+    int64_t max_revision;      /* the highest revision of all manifests */
+    bool has_unknown_signers;  /* and a note says so */
     pthread_mutex_t lock;      /* counters, and each, while archives are read */
 };
 
@@ -123,8 +123,7 @@ static bool add_manifest(struct sr_planner *planner, struct sr_manifest *manifes
 
 /* The first manifests decide who the signer is. Manifests by others are a fault, unless the caller
  * asked for a signer. */
-static void check_signers(struct verifier *verifier, struct sr_manifest *const *list,
-                          size_t number)
+static void check_signers(struct verifier *verifier, struct sr_manifest *const *list, size_t number)
 {
     struct sr_planner *planner = &verifier->planner;
     struct sr_err *err = &planner->unknown_signer;
@@ -156,7 +155,8 @@ static int open_manifests(struct verifier *verifier, const struct sr_object_part
     for (size_t i = before; i < verifier->count; i++) {
         sr_subject_keys_require(&verifier->needed, verifier->list[i]->body->subject_keys);
         int64_t max_revision = verifier->list[i]->body->until_revision;
-        verifier->max_revision = max_revision > verifier->max_revision ? max_revision : verifier->max_revision;
+        verifier->max_revision =
+            max_revision > verifier->max_revision ? max_revision : verifier->max_revision;
     }
     return status;
 }
@@ -219,7 +219,8 @@ static void keep_oldest(struct verifier *verifier)
 }
 
 /* Move @kept to the end and do not count it, because its archive has been checked. */
-static void exclude_checked(struct verifier *verifier, const struct sr_manifest *kept, size_t *number)
+static void exclude_checked(struct verifier *verifier, const struct sr_manifest *kept,
+                            size_t *number)
 {
     for (size_t i = 0; kept != NULL && i < *number; i++) {
         if (verifier->list[i] == kept) {
@@ -234,7 +235,8 @@ static void exclude_checked(struct verifier *verifier, const struct sr_manifest 
 static int verify_incrementals(struct verifier *verifier, struct sr_err *err)
 {
     struct sr_planner *planner = &verifier->planner;
-    size_t batch_max = verifier->verify->batch_size == 0 ? BATCH_SIZE : verifier->verify->batch_size;
+    size_t batch_max =
+        verifier->verify->batch_size == 0 ? BATCH_SIZE : verifier->verify->batch_size;
     size_t left = planner->incremental_count;
     int status = SR_OK;
     verifier->list = sr_calloc(batch_max + 1, sizeof(struct sr_manifest *));
@@ -289,17 +291,17 @@ static int verify_subject_keys(struct verifier *verifier, struct sr_err *err)
 int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struct sr_err *err)
 {
     struct verifier verifier = {.verify = verify,
-                                  .verified = ret,
-                                  .options = {.cluster_id = verify->options.cluster_id,
-                                           .signed_by = verify->options.signed_by,
-                                           .target = verify->options.target,
-                                           .salvage = true},
-                                  .lock = PTHREAD_MUTEX_INITIALIZER};
+                                .verified = ret,
+                                .options = {.cluster_id = verify->options.cluster_id,
+                                            .signed_by = verify->options.signed_by,
+                                            .target = verify->options.target,
+                                            .salvage = true},
+                                .lock = PTHREAD_MUTEX_INITIALIZER};
     *ret = (struct sr_verified){.plan = sr_zalloc(sizeof(struct sr_plan))};
     verifier.planner = (struct sr_planner){.targets = verify->targets,
-                                              .target = verify->targets.list[0],
-                                              .options = &verifier.options,
-                                              .plan = ret->plan};
+                                           .target = verify->targets.list[0],
+                                           .options = &verifier.options,
+                                           .plan = ret->plan};
     int status = sr_plan_list(&verifier.planner, err);
     if (status == SR_OK) {
         status = verify_full_backups(&verifier, err);
@@ -314,8 +316,8 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
         check_age(&verifier);
     }
     ret->faults += ret->plan->rejected + ret->plan->unreadable;
-    if (ret->full_backups + ret->incrementals == 0) { /* other clusters may use the target too, but this one
-                                               * must be there */
+    if (ret->full_backups + ret->incrementals == 0) { /* other clusters may use the target too, but
+                                                       * this one must be there */
         ret->faults += ret->plan->foreign;
     }
     sr_buf_close(&verifier.planner.listed);

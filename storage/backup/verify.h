@@ -24,7 +24,7 @@ struct sr_verify {
     struct sr_restore_options options;
     const struct sr_recovery_private *key; /* NULL: compare digests only */
     struct sr_subject_source subjects;
-    size_t batch_size;                /* incremental manifests read at a time; 0: 4096, some 40 MB */
+    size_t batch_size;           /* incremental manifests read at a time; 0: 4096, some 40 MB */
     const atomic_bool *stopping; /* NULL: never. Set it from any thread: SR_CLOSED, soon */
     /* Called after each archive, on any thread, but never on two at once. @fault: NULL if the
      * archive is good, otherwise a sentence. NULL: not called. */
@@ -36,12 +36,12 @@ struct sr_verified {
     /* Clusters, and notes about refused manifests, broken chains and missing archives. Free it with
      * sr_plan_free, also after a failure. */
     struct sr_plan *plan;
-    uint64_t full_backups; /* good full backups */
-    uint64_t incrementals;   /* good incremental backups */
-    uint64_t bytes;     /* of both */
-    uint64_t versions;  /* in good archives that were decrypted */
-    uint64_t undecryptable;    /* good archives that @key does not decrypt */
-    uint64_t faults;    /* archives, manifests and chains with a fault */
+    uint64_t full_backups;  /* good full backups */
+    uint64_t incrementals;  /* good incremental backups */
+    uint64_t bytes;         /* of both */
+    uint64_t versions;      /* in good archives that were decrypted */
+    uint64_t undecryptable; /* good archives that @key does not decrypt */
+    uint64_t faults;        /* archives, manifests and chains with a fault */
 };
 
 /* Check everything. SR_OK: everything could be checked, and ret->faults says how good it is.

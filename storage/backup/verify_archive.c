@@ -16,8 +16,8 @@ struct stream {
     const struct sr_manifest *manifest;
     const atomic_bool *stopping;
     uint8_t *group;
-    size_t group_size;       /* size of the current group */
-    size_t filled;       /* bytes of it that were read */
+    size_t group_size; /* size of the current group */
+    size_t filled;     /* bytes of it that were read */
     size_t at;         /* bytes of it that were passed on */
     uint64_t offset;   /* where it begins */
     size_t number;     /* of the next one */
@@ -77,8 +77,8 @@ static int get_group(struct stream *stream, struct sr_err *err)
     }
     return stream->filled == stream->group_size
                ? SR_OK
-               : sr_manifest_check_object(stream->manifest, stream->offset + stream->filled, no_hash,
-                                          err);
+               : sr_manifest_check_object(stream->manifest, stream->offset + stream->filled,
+                                          no_hash, err);
 }
 
 static int check_group(const struct stream *stream, struct sr_err *err)

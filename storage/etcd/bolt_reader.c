@@ -193,7 +193,7 @@ static int walk_bucket(struct walk *walk, struct sr_bytes value, uint64_t id, si
 }
 
 static int visit_leaf(struct walk *walk, uint32_t flags, struct sr_bytes key, struct sr_bytes value,
-                     uint64_t id, size_t level, struct sr_err *err)
+                      uint64_t id, size_t level, struct sr_err *err)
 {
     bool is_bucket = (flags & BOLT_LEAF_IS_BUCKET) != 0;
     if (walk->bucket != NULL) {
@@ -206,8 +206,8 @@ static int visit_leaf(struct walk *walk, uint32_t flags, struct sr_bytes key, st
 }
 
 /* @element is one of @page, which has the bytes up to @end. */
-static int visit_element(struct walk *walk, const uint8_t *element, const uint8_t *end, bool is_leaf,
-                        uint64_t id, size_t level, struct sr_err *err)
+static int visit_element(struct walk *walk, const uint8_t *element, const uint8_t *end,
+                         bool is_leaf, uint64_t id, size_t level, struct sr_err *err)
 {
     uint32_t position = get_le32(element + (is_leaf ? 4 : 0));
     uint32_t key_size = get_le32(element + (is_leaf ? 8 : 4));
@@ -239,7 +239,7 @@ static int walk_page(struct walk *walk, struct sr_bytes page, uint64_t id, size_
     for (size_t i = 0; status == SR_OK && i < count; i++) {
         const uint8_t *element = page.data + BOLT_HEADER_BYTES + i * BOLT_ELEMENT_BYTES;
         status = visit_element(walk, element, page.data + page.size, flags == BOLT_PAGE_LEAF, id,
-                              level, err);
+                               level, err);
     }
     return status;
 }

@@ -137,7 +137,8 @@ static int write_before_keys(struct export *export, struct sr_err *err)
 {
     int status = end_bucket(export, "alarm", err);
     if (status == SR_OK) {
-        status = etcd_users_write(export->writer, export->header.system_records[SR_SYSTEM_USERS].packed, err);
+        status = etcd_users_write(export->writer,
+                                  export->header.system_records[SR_SYSTEM_USERS].packed, err);
     }
     return status == SR_OK ? end_bucket(export, "cluster", err) : status;
 }

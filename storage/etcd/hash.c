@@ -19,8 +19,8 @@ struct hasher {
     struct sr_store *store;
     struct sr_etcd_hash *result;
     struct sr_view *view;
-    unsigned lookups; /* with `view` */
-    bool no_live_keys;    /* no key is alive at the wanted revision */
+    unsigned lookups;  /* with `view` */
+    bool no_live_keys; /* no key is alive at the wanted revision */
     struct sr_buf value;
     struct sr_buf plain;
 };
@@ -55,7 +55,7 @@ static int find_live_key(struct hasher *hasher, struct sr_err *err)
 
 /* Whether @item, which is not newer than the last compaction, counts: SR_OK, or SR_NOT_FOUND. */
 static int check_included(struct hasher *hasher, const struct sr_snapshot_version *item,
-                  struct sr_err *err)
+                          struct sr_err *err)
 {
     struct sr_version live;
     if (hasher->no_live_keys || item->version.tombstone) {
@@ -69,11 +69,10 @@ static int check_included(struct hasher *hasher, const struct sr_snapshot_versio
         status = sr_view_get(hasher->view, item->key, hasher->result->revision, &live, err);
     }
     return status == SR_OK && live.mod_revision != item->version.mod_revision ? SR_NOT_FOUND
-                                                                                : status;
+                                                                              : status;
 }
 
-static int add_version(struct hasher *hasher, struct sr_snapshot_version *item,
-                       struct sr_err *err)
+static int add_version(struct hasher *hasher, struct sr_snapshot_version *item, struct sr_err *err)
 {
     struct sr_etcd_hash *result = hasher->result;
     if (item->version.mod_revision > result->revision ||
@@ -112,8 +111,7 @@ static int add_chunk(struct hasher *hasher, struct sr_bytes chunk, struct sr_err
 }
 
 /* Take the point of the snapshot from its first chunk. */
-static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision,
-                 struct sr_err *err)
+static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision, struct sr_err *err)
 {
     struct sr_snapshot_header header;
     int status = sr_snapshot_header_unpack(chunk, &header, err);

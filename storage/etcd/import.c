@@ -105,7 +105,7 @@ static int open_file(struct importer *importer, struct sr_err *err)
 /* ---- What is in it ---- */
 
 static int parse_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *ret_sub_revision,
-                         bool *ret_tombstone, struct sr_err *err)
+                          bool *ret_tombstone, struct sr_err *err)
 {
     *ret_tombstone =
         key.size == ETCD_TOMBSTONE_BYTES && key.data[ETCD_REVISION_BYTES] == ETCD_TOMBSTONE;
@@ -115,7 +115,8 @@ static int parse_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *
     uint64_t revision = sr_get_u64(key.data);
     uint64_t sub_revision = sr_get_u64(key.data + 9);
     if (revision == 0 || revision >= SR_SNAPSHOT_END || sub_revision >= UINT32_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "revision %" PRIu64 ", place %" PRIu64, revision, sub_revision);
+        return sr_err_set(err, SR_CORRUPT, "revision %" PRIu64 ", place %" PRIu64, revision,
+                          sub_revision);
     }
     *ret_revision = (int64_t)revision;
     *ret_sub_revision = (uint32_t)sub_revision;
@@ -162,9 +163,9 @@ static int scan_lease(void *arg, struct sr_bytes key, struct sr_bytes value, str
         return sr_err_prefix(err, "a lease");
     }
     struct sr_lease imported = {.id = lease->id,
-                            .ttl = lease->ttl,
-                            .number = importer->leases.size / sizeof(imported) + 1,
-                            .revision = importer->revision};
+                                .ttl = lease->ttl,
+                                .number = importer->leases.size / sizeof(imported) + 1,
+                                .revision = importer->revision};
     sr_buf_append(&importer->leases, &imported, sizeof(imported));
     return SR_OK;
 }
@@ -330,8 +331,7 @@ static int stage_all(struct importer *importer, struct sr_err *err)
     return status == SR_OK ? sr_staged_end(importer->staged, err) : status;
 }
 
-static int import_file(struct importer *importer, struct sr_staged_result *ret,
-                       struct sr_err *err)
+static int import_file(struct importer *importer, struct sr_staged_result *ret, struct sr_err *err)
 {
     struct sr_staged_options *options = &importer->import->staged;
     int status = open_file(importer, err);

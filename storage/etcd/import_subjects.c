@@ -65,7 +65,7 @@ void etcd_subjects_encrypt(struct etcd_subjects *subjects, struct sr_snapshot_ve
     size_t size = version->value.size + SR_SUBJECT_OVERHEAD_BYTES;
     sr_buf_clear(&subjects->value);
     (void)sr_subject_encrypt(subjects->cipher, version->key, subject_size, version->value,
-                          sr_buf_extend(&subjects->value, size));
+                             sr_buf_extend(&subjects->value, size));
     version->value = (struct sr_bytes){subjects->value.data, size};
     version->version.value_size = (uint32_t)size;
     version->version.encrypted = true;

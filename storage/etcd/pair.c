@@ -35,7 +35,7 @@ size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_
 }
 
 int etcd_pair_decrypt(struct sr_subject_cipher *cipher, struct sr_snapshot_version *item,
-                   struct sr_buf *plain, struct sr_err *err)
+                      struct sr_buf *plain, struct sr_err *err)
 {
     if (!item->version.encrypted) {
         return SR_OK;

@@ -17,6 +17,6 @@ size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_
 /* If the value of @item is sealed, open it into @plain, which the caller wipes. Fails as
  * sr_subject_decrypt. */
 int etcd_pair_decrypt(struct sr_subject_cipher *cipher, struct sr_snapshot_version *item,
-                   struct sr_buf *plain, struct sr_err *err);
+                      struct sr_buf *plain, struct sr_err *err);
 
 #endif

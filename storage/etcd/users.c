@@ -44,7 +44,7 @@ static bool is_bcrypt(const char *hash)
 }
 
 static int write_auth_bucket(struct sr_bolt_writer *writer, const Strongroom__AuthState *state,
-                        struct sr_err *err)
+                             struct sr_err *err)
 {
     bool root_can_log_in = false;
     for (size_t i = 0; i < state->n_users; i++) {
@@ -88,7 +88,7 @@ static int write_user(struct sr_bolt_writer *writer, const Strongroom__User *use
 }
 
 static int write_auth_state(struct sr_bolt_writer *writer, const Strongroom__AuthState *state,
-                        struct sr_err *err)
+                            struct sr_err *err)
 {
     int status = state->epoch > 0 ? write_auth_bucket(writer, state, err) : SR_OK;
     if (status == SR_OK) {
@@ -112,7 +112,8 @@ int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes state, struc
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__AuthState *unpacked = (const Strongroom__AuthState *)sr_message_unpack_known(
         &strongroom__auth_state__descriptor, &arena, state.data, state.size, err);
-    int status = unpacked == NULL ? sr_err_prefix(err, "users") : write_auth_state(writer, unpacked, err);
+    int status =
+        unpacked == NULL ? sr_err_prefix(err, "users") : write_auth_state(writer, unpacked, err);
     sr_arena_close(&arena);
     return status;
 }
@@ -126,7 +127,8 @@ struct parser {
     struct sr_buf roles;
 };
 
-static int read_auth_bucket(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+static int read_auth_bucket(void *arg, struct sr_bytes key, struct sr_bytes value,
+                            struct sr_err *err)
 {
     Strongroom__AuthState *state = &((struct parser *)arg)->state;
     if (sr_bytes_equal(key, sr_bytes_of(ENABLED)) && value.size == 1) {

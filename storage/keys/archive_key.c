@@ -24,21 +24,21 @@
 #include "storage/keys/hkdf.h"
 #include "storage/keys/seal.h"
 
-#define WRAPPING_KEY_LABEL      "strongroom archive key 1"
-#define RECOVERY_LABEL "strongroom recovery 1"
-#define WRAPPING_KEY_ID_LABEL   "strongroom archive kek id"
+#define WRAPPING_KEY_LABEL    "strongroom archive key 1"
+#define RECOVERY_LABEL        "strongroom recovery 1"
+#define WRAPPING_KEY_ID_LABEL "strongroom archive kek id"
 
 enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
 
-#define HEAD_BYTES       (1 + SR_KEY_ID_BYTES)
-#define SALT_BYTES       32 /* or the ephemeral public key */
+#define HEAD_BYTES        (1 + SR_KEY_ID_BYTES)
+#define SALT_BYTES        32 /* or the ephemeral public key */
 #define WRAPPED_KEY_BYTES (SR_KEY_BYTES + SR_AEAD_TAG_BYTES)
-#define ENTRY_BYTES      (HEAD_BYTES + SALT_BYTES + WRAPPED_KEY_BYTES)
+#define ENTRY_BYTES       (HEAD_BYTES + SALT_BYTES + WRAPPED_KEY_BYTES)
 
 /* ---- The archive secret ---- */
 
 int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
-                             struct sr_backup_secret **ret, struct sr_err *err)
+                            struct sr_backup_secret **ret, struct sr_err *err)
 {
     struct sr_backup_secret *secret = sr_secret_alloc(sizeof(*secret));
     uint8_t id[SR_KEY_BYTES];
@@ -46,8 +46,8 @@ int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
     memcpy(secret->wrapping_key, packed + SR_SIGNING_BYTES, SR_KEY_BYTES);
     int status = sr_ed25519_public(secret->signing_seed, secret->public_key, err);
     if (status == SR_OK) {
-        status = sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES}, (struct sr_bytes){0},
-                         sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err);
+        status = sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
+                         (struct sr_bytes){0}, sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err);
     }
     if (status != SR_OK) {
         sr_backup_secret_free(secret);
@@ -68,7 +68,7 @@ int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err)
 }
 
 void sr_backup_secret_pack(const struct sr_backup_secret *secret,
-                            uint8_t out[SR_BACKUP_SECRET_BYTES])
+                           uint8_t out[SR_BACKUP_SECRET_BYTES])
 {
     memcpy(out, secret->signing_seed, SR_SIGNING_BYTES);
     memcpy(out + SR_SIGNING_BYTES, secret->wrapping_key, SR_KEY_BYTES);
@@ -137,18 +137,19 @@ static int recovery_key(const uint8_t own_private[SR_KEY_BYTES], const uint8_t o
 }
 
 static int encrypt_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
-                    const uint8_t archive_key[SR_KEY_BYTES], uint8_t out[WRAPPED_KEY_BYTES],
-                    struct sr_err *err)
+                       const uint8_t archive_key[SR_KEY_BYTES], uint8_t out[WRAPPED_KEY_BYTES],
+                       struct sr_err *err)
 {
     struct sr_aead *aead = sr_aead_new(key);
     int status = sr_aead_encrypt(aead, SR_DOMAIN_ARCHIVE_KEY, sr_aead_next_counter(aead), head.data,
-                         head.size, archive_key, SR_KEY_BYTES, out, err);
+                                 head.size, archive_key, SR_KEY_BYTES, out, err);
     sr_aead_free(aead);
     return status;
 }
 
-static int wrap_cluster(const struct sr_backup_secret *secret, const uint8_t archive_key[SR_KEY_BYTES],
-                        struct sr_bytes context, uint8_t entry[ENTRY_BYTES], struct sr_err *err)
+static int wrap_cluster(const struct sr_backup_secret *secret,
+                        const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
+                        uint8_t entry[ENTRY_BYTES], struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t *salt = entry + HEAD_BYTES;
@@ -157,14 +158,16 @@ static int wrap_cluster(const struct sr_backup_secret *secret, const uint8_t arc
     sr_random_bytes(salt, SALT_BYTES);
     int status = cluster_key(secret, salt, context, key, err);
     if (status == SR_OK) {
-        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key, salt + SALT_BYTES, err);
+        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
+                             salt + SALT_BYTES, err);
     }
     sr_secret_wipe(key, sizeof(key));
     return status;
 }
 
-static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_t archive_key[SR_KEY_BYTES],
-                         struct sr_bytes context, uint8_t entry[ENTRY_BYTES], struct sr_err *err)
+static int wrap_recovery(const struct sr_recovery_public *recovery,
+                         const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
+                         uint8_t entry[ENTRY_BYTES], struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t own[SR_CURVE_KEY_BYTES];
@@ -179,8 +182,8 @@ static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_
     }
     sr_secret_wipe(own, sizeof(own));
     if (status == SR_OK) {
-        status =
-            encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key, ephemeral + SALT_BYTES, err);
+        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
+                             ephemeral + SALT_BYTES, err);
         sr_secret_wipe(key, sizeof(key));
     }
     return status;
@@ -197,7 +200,8 @@ static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_by
     }
     sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (keyring->secret != NULL) {
-        status = wrap_cluster(keyring->secret, archive_key, context, sr_buf_extend(wrapped, ENTRY_BYTES), err);
+        status = wrap_cluster(keyring->secret, archive_key, context,
+                              sr_buf_extend(wrapped, ENTRY_BYTES), err);
     }
     for (size_t i = 0; status == SR_OK && i < keyring->recovery_count; i++) {
         status = wrap_recovery(&keyring->recovery[i], archive_key, context,
@@ -237,11 +241,12 @@ static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *en
 }
 
 static int decrypt_entry(const uint8_t *entry, const uint8_t key[SR_KEY_BYTES],
-                      uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
+                         uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
 {
     struct sr_aead *aead = sr_aead_new(key);
-    int status = sr_aead_decrypt(aead, SR_DOMAIN_ARCHIVE_KEY, 0, entry, HEAD_BYTES,
-                           entry + HEAD_BYTES + SALT_BYTES, SR_KEY_BYTES, ret_archive_key, err);
+    int status =
+        sr_aead_decrypt(aead, SR_DOMAIN_ARCHIVE_KEY, 0, entry, HEAD_BYTES,
+                        entry + HEAD_BYTES + SALT_BYTES, SR_KEY_BYTES, ret_archive_key, err);
     sr_aead_free(aead);
     return status == SR_CORRUPT
                ? sr_err_set(err, SR_CORRUPT,
@@ -263,7 +268,7 @@ static void list_entries(struct sr_bytes wrapped, char *text, size_t size)
 }
 
 static int no_matching_key(const struct sr_archive_keyring *keyring, struct sr_bytes wrapped,
-                     struct sr_err *err)
+                           struct sr_err *err)
 {
     char wrapped_for[256];
     list_entries(wrapped, wrapped_for, sizeof(wrapped_for));
@@ -274,7 +279,8 @@ static int no_matching_key(const struct sr_archive_keyring *keyring, struct sr_b
     }
     if (keyring->secret != NULL) {
         return sr_err_set(err, SR_KEY, "archive key %016llx does not open it: it is sealed for %s",
-                          (unsigned long long)sr_get_u64(keyring->secret->wrapping_key_id), wrapped_for);
+                          (unsigned long long)sr_get_u64(keyring->secret->wrapping_key_id),
+                          wrapped_for);
     }
     return sr_err_set(err, SR_KEY, "no key is at hand: it is sealed for %s", wrapped_for);
 }

@@ -28,8 +28,8 @@
 #include "base/err.h"
 #include "storage/keys/keyring.h"
 
-#define SR_SIGNING_BYTES        32 /* size of an Ed25519 seed and of a public key */
-#define SR_KEY_ID_BYTES         8
+#define SR_SIGNING_BYTES       32 /* size of an Ed25519 seed and of a public key */
+#define SR_KEY_ID_BYTES        8
 #define SR_BACKUP_SECRET_BYTES 64
 
 /* ---- The archive secret ---- */
@@ -46,10 +46,10 @@ struct sr_backup_secret {
  * sr_backup_secret_free. SR_CRYPTO. */
 int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err);
 int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
-                             struct sr_backup_secret **ret, struct sr_err *err);
+                            struct sr_backup_secret **ret, struct sr_err *err);
 /* The caller wipes @out. */
 void sr_backup_secret_pack(const struct sr_backup_secret *secret,
-                            uint8_t out[SR_BACKUP_SECRET_BYTES]);
+                           uint8_t out[SR_BACKUP_SECRET_BYTES]);
 void sr_backup_secret_free(struct sr_backup_secret *secret); /* wipes; NULL is fine */
 
 /* The text that people compare: "SHA256:" and 64 hexadecimal digits, the SHA-256 of an Ed25519
@@ -70,7 +70,7 @@ bool sr_is_fingerprint(const char *text);
 struct sr_recovery_public {
     uint8_t x25519[32];
     uint8_t signing_key[SR_SIGNING_BYTES]; /* the Ed25519 public key that checks proofs */
-    uint8_t id[SR_KEY_ID_BYTES];     /* of the two keys together */
+    uint8_t id[SR_KEY_ID_BYTES];           /* of the two keys together */
 };
 
 struct sr_recovery_private {
@@ -125,8 +125,8 @@ enum sr_archive_kind { SR_ARCHIVE_FULL = 'F', SR_ARCHIVE_INCREMENTAL = 'C' };
  * header (SR_ARCHIVE_CONTEXT_BYTES). Wrapping binds the key to @context, so a wrapped key opens
  * only its own archive. */
 struct sr_archive_keys {
-    /* Wrap @archive_key and append the result to @wrapped, at most SR_ARCHIVE_WRAPPED_BYTES_MAX. For
-     * writing only. */
+    /* Wrap @archive_key and append the result to @wrapped, at most SR_ARCHIVE_WRAPPED_BYTES_MAX.
+     * For writing only. */
     int (*wrap)(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
                 struct sr_buf *wrapped, struct sr_err *err);
     /* For reading only. @ret_archive_key is secret memory. SR_KEY: no key at hand opens it. */
@@ -137,20 +137,21 @@ struct sr_archive_keys {
 
 /* The keys to wrap for when writing, or to open with when reading. All are borrowed. */
 struct sr_archive_keyring {
-    const struct sr_backup_secret *secret;             /* NULL: not with the cluster's keys */
+    const struct sr_backup_secret *secret;              /* NULL: not with the cluster's keys */
     const struct sr_recovery_public *recovery;          /* for writing */
     size_t recovery_count;                              /* at most SR_RECOVERY_KEYS_MAX */
     const struct sr_recovery_private *recovery_private; /* for reading; NULL: none */
 };
 
-/* Whether an archive is sealed for the cluster whose archive KEK has the id @wrapping_key_id. @head is the
- * archive's first SR_ARCHIVE_HEAD_BYTES bytes. They are not authenticated here. Any thread. */
+/* Whether an archive is sealed for the cluster whose archive KEK has the id @wrapping_key_id. @head
+ * is the archive's first SR_ARCHIVE_HEAD_BYTES bytes. They are not authenticated here. Any thread.
+ */
 #define SR_ARCHIVE_HEAD_BYTES (SR_ARCHIVE_HEADER_BYTES + 1 + SR_KEY_ID_BYTES)
 bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t wrapping_key_id[SR_KEY_ID_BYTES]);
 
-/* The functions that sr_archive_write_* and sr_archive_reader_open take. @keyring must outlive them.
- * wrap returns SR_INVALID when the ring has no key to wrap for. unwrap returns SR_KEY when no key
- * fits; the text names the keys that the archive is sealed for and those at hand. It returns
+/* The functions that sr_archive_write_* and sr_archive_reader_open take. @keyring must outlive
+ * them. wrap returns SR_INVALID when the ring has no key to wrap for. unwrap returns SR_KEY when no
+ * key fits; the text names the keys that the archive is sealed for and those at hand. It returns
  * SR_CORRUPT when the wrapped key is damaged or belongs to another archive. */
 struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *keyring);
 

@@ -77,7 +77,7 @@ int sr_ed25519_verify(const uint8_t public_key[SR_CURVE_KEY_BYTES], struct sr_by
     /* Only 1 means that the signature is right. A key that is no point of the curve fails here
      * too. */
     bool valid = ready && EVP_DigestVerify(context, signature, SR_SIGNATURE_BYTES, message.data,
-                                          message.size) == 1;
+                                           message.size) == 1;
     EVP_MD_CTX_free(context);
     EVP_PKEY_free(key);
     if (!ready) {

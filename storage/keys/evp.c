@@ -66,8 +66,8 @@ static bool update(struct sr_gcm *gcm, struct sr_bytes in, uint8_t *out)
                             EVP_CipherUpdate(gcm->context, out, &size, in.data, (int)in.size) == 1);
 }
 
-bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
-                 struct sr_bytes plain, uint8_t *out)
+bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
+                    struct sr_bytes aad, struct sr_bytes plain, uint8_t *out)
 {
     uint8_t *tag = out + plain.size;
     int size = 0;
@@ -77,8 +77,8 @@ bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
            EVP_CIPHER_CTX_ctrl(gcm->context, EVP_CTRL_AEAD_GET_TAG, SR_GCM_TAG_BYTES, tag) == 1;
 }
 
-bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
-                 struct sr_bytes ciphertext, uint8_t *out)
+bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
+                    struct sr_bytes aad, struct sr_bytes ciphertext, uint8_t *out)
 {
     sr_check(ciphertext.size >= SR_GCM_TAG_BYTES);
     struct sr_bytes cipher = {ciphertext.data, ciphertext.size - SR_GCM_TAG_BYTES};

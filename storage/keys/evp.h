@@ -23,11 +23,11 @@ void sr_gcm_free(struct sr_gcm *gcm); /* wipes its key; NULL is fine */
 /* Use @key from now on. The one before is overwritten. */
 void sr_gcm_set_key(struct sr_gcm *gcm, const uint8_t key[SR_GCM_KEY_BYTES]);
 /* Write the ciphertext of @plain to @out, and the tag behind it. @out may be plain.data. */
-bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
-                 struct sr_bytes plain, uint8_t *out);
+bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
+                    struct sr_bytes aad, struct sr_bytes plain, uint8_t *out);
 /* The reverse: @ciphertext ends with its tag. False: it is not authentic, and @out is wiped. */
-bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
-                 struct sr_bytes ciphertext, uint8_t *out);
+bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
+                    struct sr_bytes aad, struct sr_bytes ciphertext, uint8_t *out);
 
 /* SHA-256 of one message after the other: begin, add any number of times, end. */
 struct sr_digest;

@@ -61,7 +61,8 @@ static bool parse_master_keys(const char *text, size_t size, struct sr_master_ke
         return true;
     }
     for (size_t at = 0; at < size; at += strspn(text + at, "\r\n")) {
-        if (master_keys->count == SR_MASTER_KEYS_MAX || strcspn(text + at, "\r\n") != KEY_HEX_BYTES ||
+        if (master_keys->count == SR_MASTER_KEYS_MAX ||
+            strcspn(text + at, "\r\n") != KEY_HEX_BYTES ||
             !parse_digits((const uint8_t *)text + at, master_keys->keys[master_keys->count++])) {
             return false;
         }
@@ -87,7 +88,8 @@ static int check_file(const char *path, int fd, struct sr_err *err)
     return SR_OK;
 }
 
-static int from_file(const char *path, char *text, struct sr_master_keys *master_keys, struct sr_err *err)
+static int from_file(const char *path, char *text, struct sr_master_keys *master_keys,
+                     struct sr_err *err)
 {
     /* O_NONBLOCK: opening a named pipe must not hang. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -108,7 +110,8 @@ static int from_file(const char *path, char *text, struct sr_master_keys *master
     return status;
 }
 
-static int from_credential(const char *name, char *text, struct sr_master_keys *master_keys, struct sr_err *err)
+static int from_credential(const char *name, char *text, struct sr_master_keys *master_keys,
+                           struct sr_err *err)
 {
     char path[PATH_MAX];
     const char *dir = getenv("CREDENTIALS_DIRECTORY");
@@ -121,8 +124,8 @@ static int from_credential(const char *name, char *text, struct sr_master_keys *
     return from_file(path, text, master_keys, err);
 }
 
-static int from_source(const struct sr_master_key_source *source, const atomic_bool *cancelled, char *text,
-                       struct sr_master_keys *master_keys, struct sr_err *err)
+static int from_source(const struct sr_master_key_source *source, const atomic_bool *cancelled,
+                       char *text, struct sr_master_keys *master_keys, struct sr_err *err)
 {
     if (source->command != NULL) {
         struct sr_err cause;
@@ -144,7 +147,7 @@ static int from_source(const struct sr_master_key_source *source, const atomic_b
 }
 
 int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *cancelled,
-                struct sr_master_keys **ret, struct sr_err *err)
+                        struct sr_master_keys **ret, struct sr_err *err)
 {
     char *text = sr_secret_alloc(TEXT_BYTES + 1);
     struct sr_master_keys *master_keys = sr_secret_alloc(sizeof(*master_keys));

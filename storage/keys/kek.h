@@ -16,8 +16,8 @@
 
 #include "base/err.h"
 
-#define SR_KEY_BYTES 32
-#define SR_MASTER_KEYS_MAX  4
+#define SR_KEY_BYTES       32
+#define SR_MASTER_KEYS_MAX 4
 
 /* Exactly one is not NULL. */
 struct sr_master_key_source {
@@ -36,7 +36,7 @@ struct sr_master_keys {
  * SR_NOT_FOUND, SR_KEY (mode, content, a command that fails), SR_IO. The text names the setting and
  * the reason. Any thread but a loop. */
 int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *cancelled,
-                struct sr_master_keys **ret, struct sr_err *err);
+                        struct sr_master_keys **ret, struct sr_err *err);
 void sr_master_keys_free(struct sr_master_keys *master_keys); /* wipes; NULL is fine */
 
 /* "kek_file", "kek_command" or "kek_credential". */

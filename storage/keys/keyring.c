@@ -29,15 +29,15 @@
 #include "storage/keys/keyring_impl.h"
 #include "storage/keys/seal.h"
 
-#define MAGIC        "SRKEYS\r\n"
-#define MAGIC_BYTES  8
-#define VERSION      1
-#define HEADER_BYTES (MAGIC_BYTES + 4 * 4 + 2 * 8 + 8 + SR_SALT_BYTES)
-#define DATA_KEY_BYTES    (4 + 1 + 8 + SR_KEY_BYTES)
-#define LIST_BYTES   (4 + 4 + SR_DATA_KEYS_MAX * DATA_KEY_BYTES) /* at most; in secret memory */
-#define FILE_BYTES   (HEADER_BYTES + LIST_BYTES + SR_AEAD_TAG_BYTES)
+#define MAGIC          "SRKEYS\r\n"
+#define MAGIC_BYTES    8
+#define VERSION        1
+#define HEADER_BYTES   (MAGIC_BYTES + 4 * 4 + 2 * 8 + 8 + SR_SALT_BYTES)
+#define DATA_KEY_BYTES (4 + 1 + 8 + SR_KEY_BYTES)
+#define LIST_BYTES     (4 + 4 + SR_DATA_KEYS_MAX * DATA_KEY_BYTES) /* at most; in secret memory */
+#define FILE_BYTES     (HEADER_BYTES + LIST_BYTES + SR_AEAD_TAG_BYTES)
 
-#define SINCE_AT     (MAGIC_BYTES + 3 * 4)
+#define SINCE_AT       (MAGIC_BYTES + 3 * 4)
 
 static int hkdf(const uint8_t key[SR_KEY_BYTES], const uint8_t *salt, size_t salt_size,
                 const char *label, uint8_t ret_key[SR_KEY_BYTES])
@@ -100,8 +100,8 @@ static int unpack_list(const uint8_t *list, size_t size, struct sr_keyring *keyr
 
 /* ---- Writing ---- */
 
-static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key, struct sr_buf *ret_file,
-                     struct sr_err *err)
+static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key,
+                     struct sr_buf *ret_file, struct sr_err *err)
 {
     uint8_t salt[SR_SALT_BYTES];
     sr_random_bytes(salt, sizeof(salt));
@@ -125,8 +125,9 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key
     if (aead == NULL) {
         sr_err_set(err, SR_CRYPTO, "HKDF failed");
     } else {
-        status = sr_aead_encrypt(aead, SR_DOMAIN_KEYRING, sr_aead_next_counter(aead), ret_file->data,
-                         HEADER_BYTES, list, size, ret_file->data + HEADER_BYTES, err);
+        status =
+            sr_aead_encrypt(aead, SR_DOMAIN_KEYRING, sr_aead_next_counter(aead), ret_file->data,
+                            HEADER_BYTES, list, size, ret_file->data + HEADER_BYTES, err);
     }
     sr_aead_free(aead);
     sr_secret_free(list, LIST_BYTES);
@@ -262,7 +263,7 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
     list = sr_secret_alloc(LIST_BYTES);
     keyring = sr_secret_alloc(sizeof(*keyring));
     status = sr_aead_decrypt(aead, SR_DOMAIN_KEYRING, 0, file, HEADER_BYTES, file + HEADER_BYTES,
-                       list_size, list, err);
+                             list_size, list, err);
     if (status != SR_OK) {
         status = sr_err_set(err, SR_KEY,
                             "keyring %s does not open: the master key is not its key, or the "
@@ -278,8 +279,8 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
     keyring->member_id = member_id;
     keyring->file_crc = sr_crc32(file, size);
     uint64_t since_s = sr_get_u32(file + SINCE_AT);
-    keyring->master_key =
-        sr_key_metadata_of(master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
+    keyring->master_key = sr_key_metadata_of(
+        master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
     *ret = keyring;
     keyring = NULL;
 out:
@@ -289,8 +290,9 @@ out:
     return status;
 }
 
-int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys, uint64_t cluster_id,
-                      uint64_t member_id, struct sr_keyring **ret, struct sr_err *err)
+int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys,
+                      uint64_t cluster_id, uint64_t member_id, struct sr_keyring **ret,
+                      struct sr_err *err)
 {
     int status = SR_KEY;
     for (size_t i = 0; i < master_keys->count && status == SR_KEY; i++) {

@@ -37,6 +37,6 @@ int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t
 int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err);
 /* Facts with the check value of @key. */
 struct sr_key_metadata sr_key_metadata_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
-                                    uint64_t since_ms);
+                                          uint64_t since_ms);
 
 #endif

@@ -42,7 +42,8 @@ int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t data_key_id, co
                : status;
 }
 
-struct sr_key_metadata sr_key_metadata_of(const uint8_t key[SR_KEY_BYTES], uint32_t id, uint64_t since_ms)
+struct sr_key_metadata sr_key_metadata_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
+                                          uint64_t since_ms)
 {
     struct sr_key_metadata metadata = {.id = id, .since_ms = since_ms};
     uint8_t derived[SR_KEY_BYTES];
@@ -64,8 +65,9 @@ void sr_keyring_metadata(const struct sr_keyring *keyring, struct sr_keyring_met
     pthread_rwlock_unlock(&lock);
 }
 
-int sr_keyring_find_master_key(const struct sr_keyring *keyring, const struct sr_master_keys *master_keys,
-                        size_t *ret_position, struct sr_err *err)
+int sr_keyring_find_master_key(const struct sr_keyring *keyring,
+                               const struct sr_master_keys *master_keys, size_t *ret_position,
+                               struct sr_err *err)
 {
     for (size_t i = 0; i < master_keys->count; i++) {
         struct sr_key_metadata offered = sr_key_metadata_of(master_keys->keys[i], 0, 0);
@@ -103,8 +105,9 @@ static void copy_keys(struct sr_keyring *to, const struct sr_keyring *from, uint
     atomic_store(&to->active_id, sr_keyring_active_id(from));
 }
 
-int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct sr_master_keys *master_keys,
-                      enum sr_keyring_change change, struct sr_err *err)
+int sr_keyring_change(struct sr_keyring *keyring, const char *path,
+                      const struct sr_master_keys *master_keys, enum sr_keyring_change change,
+                      struct sr_err *err)
 {
     size_t position = 0;
     if (change != SR_KEYRING_REWRAP &&

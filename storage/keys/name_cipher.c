@@ -32,7 +32,7 @@ static void encrypt_blocks(const struct sr_name_cipher *cipher, uint8_t *data, s
 }
 
 struct sr_name_cipher *sr_name_cipher_from_key(const uint8_t key[SR_KEY_BYTES],
-                                     const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native)
+                                               const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native)
 {
     struct sr_name_cipher *cipher = sr_secret_alloc(sizeof(*cipher));
     cipher->native = native;
@@ -54,21 +54,21 @@ void sr_name_cipher_use_only_openssl(void)
     atomic_store(&is_openssl_only, true);
 }
 
-int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id, struct sr_name_cipher **ret,
-                    struct sr_err *err)
+int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
+                       struct sr_name_cipher **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t iv[SR_KEY_BYTES];
 
-    int status =
-        sr_keyring_derive(keyring, data_key_id, "strongroom names", (const uint8_t *)"", 0, key, err);
+    int status = sr_keyring_derive(keyring, data_key_id, "strongroom names", (const uint8_t *)"", 0,
+                                   key, err);
     if (status == SR_OK) {
-        status = sr_keyring_derive(keyring, data_key_id, "strongroom names iv", (const uint8_t *)"", 0,
-                                   iv, err);
+        status = sr_keyring_derive(keyring, data_key_id, "strongroom names iv", (const uint8_t *)"",
+                                   0, iv, err);
     }
     if (status == SR_OK) {
-        *ret = sr_name_cipher_from_key(key, iv,
-                                !atomic_load(&is_openssl_only) && sr_name_cipher_native_supported());
+        *ret = sr_name_cipher_from_key(
+            key, iv, !atomic_load(&is_openssl_only) && sr_name_cipher_native_supported());
     }
     sr_secret_wipe(key, sizeof(key));
     sr_secret_wipe(iv, sizeof(iv));
@@ -105,7 +105,7 @@ static void begin_group(const uint8_t link[SR_LINK_BYTES], uint8_t ret[SR_GROUP_
 }
 
 void sr_name_group(const struct sr_name_cipher *cipher, const uint8_t link[SR_LINK_BYTES],
-                  uint8_t ret_group[SR_GROUP_BYTES])
+                   uint8_t ret_group[SR_GROUP_BYTES])
 {
     begin_group(link, ret_group);
     encrypt_blocks(cipher, ret_group, SR_GROUP_BYTES);
@@ -117,8 +117,8 @@ bool sr_name_is_grouped(const struct sr_name_cipher *cipher, const uint8_t *part
 }
 
 size_t sr_name_encrypt_links(const struct sr_name_cipher *cipher, struct sr_bytes name,
-                           struct sr_buf *links,
-                           uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
+                             struct sr_buf *links,
+                             uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
 {
     sr_check(name.size <= SR_KEY_BYTES_MAX);
     uint8_t *part = ret_encrypted_name;
@@ -147,7 +147,7 @@ size_t sr_name_encrypt_links(const struct sr_name_cipher *cipher, struct sr_byte
 }
 
 size_t sr_name_encrypt(const struct sr_name_cipher *cipher, const uint8_t *name, size_t size,
-                     uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
+                       uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
 {
     return sr_name_encrypt_links(cipher, (struct sr_bytes){name, size}, NULL, ret_encrypted_name);
 }
@@ -176,7 +176,7 @@ static bool join_blocks(struct sr_bytes plain, size_t at, bool is_link, struct s
 
 /* Append the plaintext of @part to @name. @before is the link before it, or NULL. */
 static bool decrypt_part(const struct sr_name_cipher *cipher, const uint8_t *before,
-                        struct sr_bytes part, bool is_link, struct sr_buf *name)
+                         struct sr_bytes part, bool is_link, struct sr_buf *name)
 {
     uint8_t plain[SR_ENCRYPTED_NAME_BYTES_MAX];
     uint8_t group[SR_GROUP_BYTES];
@@ -198,7 +198,7 @@ static bool decrypt_part(const struct sr_name_cipher *cipher, const uint8_t *bef
 }
 
 int sr_name_decrypt(const struct sr_name_cipher *cipher, struct sr_bytes links,
-                  struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err)
+                    struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err)
 {
     const uint8_t *before = NULL;
     bool is_valid = true;
@@ -215,7 +215,7 @@ int sr_name_decrypt(const struct sr_name_cipher *cipher, struct sr_bytes links,
     sr_buf_clear(name);
     for (size_t at = 0; is_valid && at < links.size; at += SR_LINK_BYTES) {
         is_valid = decrypt_part(cipher, before, (struct sr_bytes){links.data + at, SR_LINK_BYTES},
-                               true, name);
+                                true, name);
         before = links.data + at;
     }
     if (!is_valid || !decrypt_part(cipher, before, encrypted_name, false, name) ||
@@ -268,7 +268,7 @@ static bool blocks_equal(const uint8_t *a, const uint8_t *b)
 }
 
 int sr_name_compare(const struct sr_name_cipher *cipher, const uint8_t *a, size_t a_size,
-                   const uint8_t *b, size_t b_size)
+                    const uint8_t *b, size_t b_size)
 {
     if (!is_index_key(a_size) || !is_index_key(b_size)) {
         /* Keys that cannot be valid go last, so that the order stays consistent. */

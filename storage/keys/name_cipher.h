@@ -50,10 +50,10 @@ struct sr_name_cipher;
  * call, codecs that the process creates use OpenSSL. The ciphertext is the same. Any thread. */
 void sr_name_cipher_use_only_openssl(void);
 
-/* Derive the key and IV from DEK @data_key_id of @keyring. The codec never changes, so any thread may
- * use it. */
-int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id, struct sr_name_cipher **ret,
-                    struct sr_err *err);
+/* Derive the key and IV from DEK @data_key_id of @keyring. The codec never changes, so any thread
+ * may use it. */
+int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
+                       struct sr_name_cipher **ret, struct sr_err *err);
 void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine */
 
 /* The size that a name of @size bytes, without links, has when encrypted: 16 for every 15 bytes or
@@ -61,19 +61,19 @@ void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine 
 size_t sr_encrypted_name_size(size_t size);
 /* @size is at most SR_KEY_BYTES_MAX. Returns the number of bytes written to @ret_encrypted_name. */
 size_t sr_name_encrypt(const struct sr_name_cipher *cipher, const uint8_t *name, size_t size,
-                     uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
+                       uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
 /* The same, and append the name's links, if it has any, to @links. */
 size_t sr_name_encrypt_links(const struct sr_name_cipher *cipher, struct sr_bytes name,
-                           struct sr_buf *links,
-                           uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
+                             struct sr_buf *links,
+                             uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
 /* Set @name to the plaintext; the caller wipes it. SR_CORRUPT when the bytes are no encrypted name,
  * or @links are not exactly its links. So an authentic encrypted name authenticates its links. */
 int sr_name_decrypt(const struct sr_name_cipher *cipher, struct sr_bytes links,
-                  struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err);
+                    struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err);
 
 /* Get the bytes with which all parts in the group of @link begin. */
 void sr_name_group(const struct sr_name_cipher *cipher, const uint8_t link[SR_LINK_BYTES],
-                  uint8_t ret_group[SR_GROUP_BYTES]);
+                   uint8_t ret_group[SR_GROUP_BYTES]);
 /* Whether @part, of at least one block, belongs to any group. */
 bool sr_name_is_grouped(const struct sr_name_cipher *cipher, const uint8_t *part);
 
@@ -82,6 +82,6 @@ bool sr_name_is_grouped(const struct sr_name_cipher *cipher, const uint8_t *part
  * after all others. LMDB gives its comparators no context, so storage/mvcc/lmdb.c wraps this
  * function and sets the codec for each thread. */
 int sr_name_compare(const struct sr_name_cipher *cipher, const uint8_t *a, size_t a_size,
-                   const uint8_t *b, size_t b_size);
+                    const uint8_t *b, size_t b_size);
 
 #endif

@@ -112,8 +112,8 @@ void sr_name_cipher_evp_decrypt(const struct sr_name_cipher *cipher, uint8_t *da
     release_contexts(cipher->evp, contexts);
 }
 
-void sr_name_cipher_evp_pair(const struct sr_name_cipher *cipher, const uint8_t *a, const uint8_t *b,
-                          uint8_t out[2 * SR_NAME_BLOCK_BYTES])
+void sr_name_cipher_evp_pair(const struct sr_name_cipher *cipher, const uint8_t *a,
+                             const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
     struct contexts *contexts = acquire_contexts(cipher->evp);
     int written = 0;

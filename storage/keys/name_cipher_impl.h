@@ -26,24 +26,27 @@ struct sr_name_cipher {
     struct sr_name_cipher_evp *evp; /* when not native */
 };
 
-/* As sr_name_cipher_new, but from the key itself. @native must be false if the processor lacks AES. */
+/* As sr_name_cipher_new, but from the key itself. @native must be false if the processor lacks AES.
+ */
 struct sr_name_cipher *sr_name_cipher_from_key(const uint8_t key[SR_KEY_BYTES],
-                                     const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native);
+                                               const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native);
 bool sr_name_cipher_native_supported(void);
 
 /* CBC over @blocks blocks in place. */
 void sr_name_cipher_native_init(struct sr_name_cipher *cipher, const uint8_t key[SR_KEY_BYTES]);
-void sr_name_cipher_native_encrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
-void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
+void sr_name_cipher_native_encrypt(const struct sr_name_cipher *cipher, uint8_t *data,
+                                   size_t blocks);
+void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, uint8_t *data,
+                                   size_t blocks);
 /* One block each, without chaining. */
-void sr_name_cipher_native_pair(const struct sr_name_cipher *cipher, const uint8_t *a, const uint8_t *b,
-                             uint8_t out[2 * SR_NAME_BLOCK_BYTES]);
+void sr_name_cipher_native_pair(const struct sr_name_cipher *cipher, const uint8_t *a,
+                                const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES]);
 
 struct sr_name_cipher_evp *sr_name_cipher_evp_new(const uint8_t key[SR_KEY_BYTES]);
 void sr_name_cipher_evp_free(struct sr_name_cipher_evp *evp);
 void sr_name_cipher_evp_encrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
 void sr_name_cipher_evp_decrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
-void sr_name_cipher_evp_pair(const struct sr_name_cipher *cipher, const uint8_t *a, const uint8_t *b,
-                          uint8_t out[2 * SR_NAME_BLOCK_BYTES]);
+void sr_name_cipher_evp_pair(const struct sr_name_cipher *cipher, const uint8_t *a,
+                             const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES]);
 
 #endif

@@ -46,7 +46,8 @@ NATIVE static inline __m128i expand(__m128i key, __m128i mixed)
     keys[n] =                                                                                      \
         expand(keys[(n)-2], _mm_shuffle_epi32(_mm_aeskeygenassist_si128(keys[(n)-1], 0), 0xaa))
 
-NATIVE void sr_name_cipher_native_init(struct sr_name_cipher *cipher, const uint8_t key[SR_KEY_BYTES])
+NATIVE void sr_name_cipher_native_init(struct sr_name_cipher *cipher,
+                                       const uint8_t key[SR_KEY_BYTES])
 {
     __m128i *keys = (__m128i *)(void *)cipher->encrypt_keys;
     __m128i *inverse = (__m128i *)(void *)cipher->decrypt_keys;
@@ -74,7 +75,7 @@ NATIVE void sr_name_cipher_native_init(struct sr_name_cipher *cipher, const uint
 }
 
 NATIVE void sr_name_cipher_native_encrypt(const struct sr_name_cipher *cipher, uint8_t *data,
-                                       size_t blocks)
+                                          size_t blocks)
 {
     const __m128i *keys = (const __m128i *)(const void *)cipher->encrypt_keys;
     __m128i chain = load(cipher->iv);
@@ -90,7 +91,7 @@ NATIVE void sr_name_cipher_native_encrypt(const struct sr_name_cipher *cipher, u
 }
 
 NATIVE void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, uint8_t *data,
-                                       size_t blocks)
+                                          size_t blocks)
 {
     const __m128i *keys = (const __m128i *)(const void *)cipher->decrypt_keys;
     __m128i chain = load(cipher->iv);
@@ -109,7 +110,7 @@ NATIVE void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, u
 
 /* Both blocks advance together: one computes while the other waits for its result. */
 NATIVE void sr_name_cipher_native_pair(const struct sr_name_cipher *cipher, const uint8_t *a,
-                                    const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES])
+                                       const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
     const __m128i *keys = (const __m128i *)(const void *)cipher->decrypt_keys;
     __m128i x = _mm_xor_si128(load(a), keys[0]);
@@ -146,8 +147,8 @@ void sr_name_cipher_native_decrypt(const struct sr_name_cipher *codec, uint8_t *
     sr_check(codec == NULL && data == NULL && blocks == 0);
 }
 
-void sr_name_cipher_native_pair(const struct sr_name_cipher *codec, const uint8_t *a, const uint8_t *b,
-                             uint8_t out[2 * SR_NAME_BLOCK_BYTES])
+void sr_name_cipher_native_pair(const struct sr_name_cipher *codec, const uint8_t *a,
+                                const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
     sr_check(codec == NULL && a == NULL && b == NULL && out == NULL);
 }

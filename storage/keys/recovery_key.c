@@ -29,7 +29,7 @@
 #define PUBLIC_WORD    "strongroom-recovery-public-1"
 #define PRIVATE_WORD   "strongroom-recovery-private-1"
 #define X25519_LABEL   "strongroom recovery x25519"
-#define SIGNING_LABEL    "strongroom recovery proof"
+#define SIGNING_LABEL  "strongroom recovery proof"
 #define ID_LABEL       "strongroom recovery key id"
 
 #define CHECKSUM_BYTES 4
@@ -43,7 +43,7 @@
 
 /* SHA-256 over @label, a 0 byte and @data. */
 static int labeled_sha256(const char *label, struct sr_bytes data, uint8_t ret[SR_SHA256_BYTES],
-                    struct sr_err *err)
+                          struct sr_err *err)
 {
     uint8_t *message = sr_secret_alloc(strlen(label) + 1 + data.size);
     size_t size = strlen(label) + 1;
@@ -187,7 +187,7 @@ static bool decode_base64(struct sr_bytes text, uint8_t *out, size_t size)
     char again[BASE64_MAX + 1];
     size_t chars = (size + 2) / 3 * 4;
     bool ok = text.size == chars && chars <= sizeof(padded) &&
-                EVP_DecodeBlock(padded, text.data, (int)chars) == (int)(chars / 4 * 3);
+              EVP_DecodeBlock(padded, text.data, (int)chars) == (int)(chars / 4 * 3);
     if (ok) {
         (void)EVP_EncodeBlock((unsigned char *)again, padded, (int)size);
         ok = memcmp(again, text.data, chars) == 0;

@@ -65,26 +65,28 @@ static void make_nonce(uint8_t nonce[SR_GCM_NONCE_BYTES], uint32_t domain, uint6
 
 /* What a sealed message is made of is what it is: NOLINTNEXTLINE(readability-function-size) */
 int sr_aead_encrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
-            size_t aad_size, const void *plain, size_t size, uint8_t *out, struct sr_err *err)
+                    size_t aad_size, const void *plain, size_t size, uint8_t *out,
+                    struct sr_err *err)
 {
     uint8_t nonce[SR_GCM_NONCE_BYTES];
 
     make_nonce(nonce, domain, counter);
     return sr_gcm_encrypt(aead->gcm, nonce, (struct sr_bytes){aad, aad_size},
-                       (struct sr_bytes){plain, size}, out)
+                          (struct sr_bytes){plain, size}, out)
                ? SR_OK
                : sr_err_set(err, SR_CRYPTO, "AES-256-GCM refused to seal %zu bytes", size);
 }
 
 /* NOLINTNEXTLINE(readability-function-size) */
 int sr_aead_decrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
-              size_t aad_size, const uint8_t *ciphertext, size_t size, uint8_t *out, struct sr_err *err)
+                    size_t aad_size, const uint8_t *ciphertext, size_t size, uint8_t *out,
+                    struct sr_err *err)
 {
     uint8_t nonce[SR_GCM_NONCE_BYTES];
 
     make_nonce(nonce, domain, counter);
     return sr_gcm_decrypt(aead->gcm, nonce, (struct sr_bytes){aad, aad_size},
-                       (struct sr_bytes){ciphertext, size + SR_AEAD_TAG_BYTES}, out)
+                          (struct sr_bytes){ciphertext, size + SR_AEAD_TAG_BYTES}, out)
                ? SR_OK
                : sr_err_set(err, SR_CORRUPT, "authentication failed");
 }

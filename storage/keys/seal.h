@@ -32,23 +32,25 @@ void sr_aead_free(struct sr_aead *aead); /* wipes; NULL is fine */
 /* Take the epoch's next counter value. Aborts at SR_AEAD_COUNTER_MAX; the owner must open a new
  * epoch long before (sr_aead_needs_rekey). */
 uint64_t sr_aead_next_counter(struct sr_aead *aead);
-/* Put 32 new random bits in the upper half of the values that sr_aead_next_counter returns from now on.
- * The lower half keeps counting, so one sealer still never repeats a value. */
+/* Put 32 new random bits in the upper half of the values that sr_aead_next_counter returns from now
+ * on. The lower half keeps counting, so one sealer still never repeats a value. */
 void sr_aead_randomize(struct sr_aead *aead);
 /* Whether it is time to open a new epoch. */
 int sr_aead_needs_rekey(const struct sr_aead *aead);
 
 /* Seal @size bytes of @plain to @out, which takes @size + SR_AEAD_TAG_BYTES and may be @plain
- * itself. The nonce is @domain (the kind of data) and @counter (from sr_aead_next_counter, used once).
+ * itself. The nonce is @domain (the kind of data) and @counter (from sr_aead_next_counter, used
+ * once).
  * @aad is authenticated but not encrypted. Fails only with SR_CRYPTO. */
 int sr_aead_encrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
-            size_t aad_size, const void *plain, size_t size, uint8_t *out, struct sr_err *err);
+                    size_t aad_size, const void *plain, size_t size, uint8_t *out,
+                    struct sr_err *err);
 
-/* Open what sr_aead_encrypt made: @ciphertext has @size + SR_AEAD_TAG_BYTES bytes, @out gets @size. SR_CORRUPT
- * when the data is not authentic; @out is then wiped. */
+/* Open what sr_aead_encrypt made: @ciphertext has @size + SR_AEAD_TAG_BYTES bytes, @out gets @size.
+ * SR_CORRUPT when the data is not authentic; @out is then wiped. */
 int sr_aead_decrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
-              size_t aad_size, const uint8_t *ciphertext, size_t size, uint8_t *out,
-              struct sr_err *err);
+                    size_t aad_size, const uint8_t *ciphertext, size_t size, uint8_t *out,
+                    struct sr_err *err);
 
 /* One domain for each kind of sealed data. */
 enum {

@@ -90,7 +90,8 @@ size_t sr_subject_size_in(struct sr_bytes ciphertext)
 {
     return ciphertext.size < SR_SUBJECT_OVERHEAD_BYTES
                ? 0
-               : (size_t)ciphertext.data[ciphertext.size - 2] << 8 | ciphertext.data[ciphertext.size - 1];
+               : (size_t)ciphertext.data[ciphertext.size - 2] << 8 |
+                     ciphertext.data[ciphertext.size - 1];
 }
 
 struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_bytes name,
@@ -101,7 +102,8 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
         return (struct sr_subject){0};
     }
     struct sr_subject subject = sr_subject_named(cipher, (struct sr_bytes){name.data, size});
-    subject.epoch = sr_get_u32(ciphertext.data + ciphertext.size - SR_SUBJECT_OVERHEAD_BYTES + EPOCH_AT);
+    subject.epoch =
+        sr_get_u32(ciphertext.data + ciphertext.size - SR_SUBJECT_OVERHEAD_BYTES + EPOCH_AT);
     return subject;
 }
 
@@ -115,7 +117,7 @@ void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefi
 }
 
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
-                     struct sr_bytes value, uint8_t *out)
+                        struct sr_bytes value, uint8_t *out)
 {
     struct sr_subject subject =
         sr_subject_named(cipher, (struct sr_bytes){name.data, subject_size});
@@ -140,16 +142,16 @@ bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, 
 }
 
 static bool decrypt_with(struct sr_gcm *gcm, const uint8_t *key, struct sr_bytes name,
-                      struct sr_bytes ciphertext, uint8_t *out)
+                         struct sr_bytes ciphertext, uint8_t *out)
 {
     size_t size = ciphertext.size - SR_SUBJECT_OVERHEAD_BYTES;
     sr_gcm_set_key(gcm, key);
     return sr_gcm_decrypt(gcm, ciphertext.data + size + NONCE_AT, name,
-                       (struct sr_bytes){ciphertext.data, size + SR_AEAD_TAG_BYTES}, out);
+                          (struct sr_bytes){ciphertext.data, size + SR_AEAD_TAG_BYTES}, out);
 }
 
-int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, struct sr_bytes ciphertext,
-                    uint8_t *out, struct sr_err *err)
+int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
+                       struct sr_bytes ciphertext, uint8_t *out, struct sr_err *err)
 {
     struct sr_subject subject = sr_subject_of(cipher, name, ciphertext);
     uint8_t key[SR_KEY_BYTES];
@@ -160,7 +162,7 @@ int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, s
         state = SR_SUBJECT_KNOWN;
     }
     bool decrypted = (state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW) &&
-                 decrypt_with(cipher->gcm, key, name, ciphertext, out);
+                     decrypt_with(cipher->gcm, key, name, ciphertext, out);
     sr_secret_wipe(key, sizeof(key));
     pthread_rwlock_unlock(&cipher->table->lock);
     if (state == SR_SUBJECT_ERASED) {

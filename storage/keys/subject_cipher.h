@@ -38,11 +38,11 @@ void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefi
 /* Seal @value of the record @name, whose first @subject_size bytes are its subject. @out takes
  * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key has a row already. */
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
-                     struct sr_bytes value, uint8_t *out);
-/* Open @ciphertext to @out, which may be the same place. SR_NOT_FOUND, without @err: the subject was
- * erased. SR_KEY: the key is missing, or does not open it. */
-int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, struct sr_bytes ciphertext,
-                    uint8_t *out, struct sr_err *err);
+                        struct sr_bytes value, uint8_t *out);
+/* Open @ciphertext to @out, which may be the same place. SR_NOT_FOUND, without @err: the subject
+ * was erased. SR_KEY: the key is missing, or does not open it. */
+int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
+                       struct sr_bytes ciphertext, uint8_t *out, struct sr_err *err);
 
 enum sr_derivation {
     SR_DERIVE_EPOCH = 'E',

@@ -17,8 +17,8 @@
 struct sr_subject_row {
     struct sr_subject subject;
     uint8_t key[SR_KEY_BYTES];
-    uint32_t erased; /* the first epoch without it; 0: it is not */
-    bool has_predecessor;    /* an erased row of the same subject */
+    uint32_t erased;      /* the first epoch without it; 0: it is not */
+    bool has_predecessor; /* an erased row of the same subject */
 };
 
 /* A block is one huge page, where the kernel aligns it (Linux 6.7). */
@@ -74,7 +74,7 @@ size_t sr_subject_index_bytes(struct sr_subject_index index);
 uint32_t sr_subject_index_find(const struct sr_subjects *table, const uint8_t *id);
 /* With the lock: have the processor fetch the slot of @id, and the row of @earlier_id. */
 void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
-                            const uint8_t *earlier_id);
+                               const uint8_t *earlier_id);
 /* The changing thread, without the lock, before each new row. */
 void sr_subject_index_reserve(struct sr_subjects *table);
 /* Make the row @number the newest of its subject. For table->index, with the lock for writing. */
@@ -83,11 +83,11 @@ void sr_subject_index_set(const struct sr_subjects *table, struct sr_subject_ind
 
 /* With the lock: as sr_subjects_find. */
 enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,
-                                       const struct sr_subject *subject, uint8_t *ret_key);
+                                              const struct sr_subject *subject, uint8_t *ret_key);
 /* With the lock: get a key that was erased after epoch @as_of. False: it was not, or is destroyed.
  */
 bool sr_subjects_find_erased(const struct sr_subjects *table, const struct sr_subject *subject,
-                           uint32_t as_of, uint8_t *ret_key);
+                             uint32_t as_of, uint8_t *ret_key);
 /* With the lock: the epoch of the key that seals new values of the subject @id. */
 uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id);
 /* With the lock for writing: overwrite the key that @cipher has used last. */

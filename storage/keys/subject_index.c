@@ -86,7 +86,7 @@ void sr_subject_index_set(const struct sr_subjects *table, struct sr_subject_ind
 }
 
 void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
-                            const uint8_t *earlier_id)
+                               const uint8_t *earlier_id)
 {
     struct sr_subject_index index = table->index;
     __builtin_prefetch(&index.slots[home_of(table, index, id)]);

@@ -65,11 +65,11 @@ uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id
 }
 
 enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,
-                                       const struct sr_subject *subject, uint8_t *ret_key)
+                                              const struct sr_subject *subject, uint8_t *ret_key)
 {
     const struct sr_subject_row *row = row_of(table, subject->id);
-    if (row != NULL &&
-        (subject->epoch < row->erased || (row->has_predecessor && subject->epoch < row->subject.epoch))) {
+    if (row != NULL && (subject->epoch < row->erased ||
+                        (row->has_predecessor && subject->epoch < row->subject.epoch))) {
         return SR_SUBJECT_ERASED;
     }
     bool is_live = row != NULL && row->erased == 0;
@@ -87,7 +87,7 @@ enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,
 }
 
 bool sr_subjects_find_erased(const struct sr_subjects *table, const struct sr_subject *subject,
-                           uint32_t as_of, uint8_t *ret_key)
+                             uint32_t as_of, uint8_t *ret_key)
 {
     for (size_t at = table->pending_destroy.size; at > 0; at -= 4) {
         const struct sr_subject_row *row =
@@ -217,7 +217,8 @@ void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch)
     sr_secret_wipe(table->epoch_keys + kept, (table->epoch_capacity - kept) * SR_KEY_BYTES);
     table->oldest_epoch = epoch;
     while (table->pending_destroy.size > 0) {
-        struct sr_subject_row *row = sr_subjects_row(table, sr_get_u32(table->pending_destroy.data));
+        struct sr_subject_row *row =
+            sr_subjects_row(table, sr_get_u32(table->pending_destroy.data));
         if (row->erased > epoch) {
             break;
         }
@@ -273,11 +274,11 @@ static bool unpack_row(struct sr_subjects *table, struct sr_reader *reader)
     row.subject.epoch = sr_read_u32(reader);
     row.erased = sr_read_u32(reader);
     const struct sr_subject_row *before = row_of(table, row.subject.id);
-    bool ok = !reader->failed && row.subject.epoch > 0 &&
-                row.subject.epoch <= table->point.epoch && row.erased <= table->point.epoch &&
-                (row.erased == 0 || row.erased > row.subject.epoch) &&
-                (before == NULL || (before->erased != 0 && before->erased <= row.subject.epoch)) &&
-                append(table, &row);
+    bool ok = !reader->failed && row.subject.epoch > 0 && row.subject.epoch <= table->point.epoch &&
+              row.erased <= table->point.epoch &&
+              (row.erased == 0 || row.erased > row.subject.epoch) &&
+              (before == NULL || (before->erased != 0 && before->erased <= row.subject.epoch)) &&
+              append(table, &row);
     sr_secret_wipe(&row, sizeof(row));
     return ok;
 }

@@ -17,8 +17,9 @@ static struct message message_of(const uint8_t next[SR_SIGNING_BYTES])
     return message;
 }
 
-int sr_rotation_chain_sign(const uint8_t seed[SR_SIGNING_BYTES], const uint8_t next[SR_SIGNING_BYTES],
-                       uint8_t ret_signature[SR_SIGNATURE_BYTES], struct sr_err *err)
+int sr_rotation_chain_sign(const uint8_t seed[SR_SIGNING_BYTES],
+                           const uint8_t next[SR_SIGNING_BYTES],
+                           uint8_t ret_signature[SR_SIGNATURE_BYTES], struct sr_err *err)
 {
     const struct message message = message_of(next);
     return sr_ed25519_sign(seed, (struct sr_bytes){(const uint8_t *)&message, sizeof(message)},
@@ -26,8 +27,8 @@ int sr_rotation_chain_sign(const uint8_t seed[SR_SIGNING_BYTES], const uint8_t n
 }
 
 bool sr_rotation_chain_verify(const uint8_t key[SR_SIGNING_BYTES],
-                         const uint8_t signature[SR_SIGNATURE_BYTES],
-                         const uint8_t next[SR_SIGNING_BYTES])
+                              const uint8_t signature[SR_SIGNATURE_BYTES],
+                              const uint8_t next[SR_SIGNING_BYTES])
 {
     const struct message message = message_of(next);
     return sr_ed25519_verify(key, (struct sr_bytes){(const uint8_t *)&message, sizeof(message)},

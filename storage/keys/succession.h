@@ -15,12 +15,13 @@
 #include "storage/keys/curves.h"
 
 /* Sign @next, the public key that follows the key of @seed. SR_CRYPTO. */
-int sr_rotation_chain_sign(const uint8_t seed[SR_SIGNING_BYTES], const uint8_t next[SR_SIGNING_BYTES],
-                       uint8_t ret_signature[SR_SIGNATURE_BYTES], struct sr_err *err);
+int sr_rotation_chain_sign(const uint8_t seed[SR_SIGNING_BYTES],
+                           const uint8_t next[SR_SIGNING_BYTES],
+                           uint8_t ret_signature[SR_SIGNATURE_BYTES], struct sr_err *err);
 
 /* Whether @key has signed @next as the key that follows it. */
 bool sr_rotation_chain_verify(const uint8_t key[SR_SIGNING_BYTES],
-                         const uint8_t signature[SR_SIGNATURE_BYTES],
-                         const uint8_t next[SR_SIGNING_BYTES]);
+                              const uint8_t signature[SR_SIGNATURE_BYTES],
+                              const uint8_t next[SR_SIGNING_BYTES]);
 
 #endif

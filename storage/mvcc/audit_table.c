@@ -50,7 +50,7 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_blo
     sr_buf_clear(encrypted);
     int status =
         sr_value_encrypt(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){number, sizeof(number)},
-                             block->bytes, encrypted, err);
+                         block->bytes, encrypted, err);
     if (status != SR_OK) {
         return status;
     }
@@ -173,9 +173,9 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
     int status = size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX
                      ? SR_CORRUPT
                      : sr_value_decrypt(cursor->decryptor, cursor->txn, SR_DOMAIN_AUDIT,
-                                            (struct sr_bytes){key.mv_data, key.mv_size},
-                                            (struct sr_bytes){encrypted.mv_data, encrypted.mv_size},
-                                            sr_buf_extend(&cursor->plain, size), err);
+                                        (struct sr_bytes){key.mv_data, key.mv_size},
+                                        (struct sr_bytes){encrypted.mv_data, encrypted.mv_size},
+                                        sr_buf_extend(&cursor->plain, size), err);
     if (status != SR_OK || !sr_audit_block_open((struct sr_bytes){cursor->plain.data, size}, ret)) {
         return sr_audit_corrupt(err, number, "edited or moved: the seal of its block is broken");
     }
@@ -242,7 +242,8 @@ int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, st
     status = sr_audit_link_advance(&cursor->at, ret, err);
     if (status == SR_OK && cursor->at.number >= head->number &&
         !sr_audit_link_equal(&cursor->at, head)) {
-        status = sr_audit_corrupt(err, ret->first, "forked: its block is not the head of the state");
+        status =
+            sr_audit_corrupt(err, ret->first, "forked: its block is not the head of the state");
     }
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
 }

@@ -169,8 +169,8 @@ static int find_version(struct batch *batch, struct event *event, struct sr_vers
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_header_decrypt(&batch->store->decryptor, batch->txn, encrypted_name, event->revision,
-                            &encrypted, ret_version, err);
+    status = sr_header_decrypt(&batch->store->decryptor, batch->txn, encrypted_name,
+                               event->revision, &encrypted, ret_version, err);
     if (status == SR_OK && ret_version->sub != event->sub) {
         return corrupt(event->revision, "index and log differ", err);
     }
@@ -191,7 +191,8 @@ static int remove_older(struct batch *batch, struct event *event, struct sr_err 
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &older, err);
+    status =
+        sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &older, err);
     if (status == SR_OK) {
         status = remove_version(batch, event->key.encrypted_name_size, &older, err);
     }
@@ -235,7 +236,7 @@ static int compact_event(struct batch *batch, struct event *event, struct sr_err
 }
 
 static int compact_events(struct batch *batch, struct sr_compaction *compaction, size_t events_max,
-                        struct sr_err *err)
+                          struct sr_err *err)
 {
     size_t done = 0;
 
@@ -265,7 +266,7 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
 }
 
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
-                        int64_t limit, size_t events_max, struct sr_err *err)
+                       int64_t limit, size_t events_max, struct sr_err *err)
 {
     struct batch batch = {.store = store, .txn = txn, .target = compaction->target, .limit = limit};
     int status;

@@ -39,8 +39,8 @@ static bool moves_before(struct sr_event_reader *reader, MDB_cursor_op move,
             sr_pages_leaf_ascends(key.mv_data, reader->decryptor->lmdb->page_bytes));
 }
 
-/* Whether @found, at the cursor, is really the first entry from @position on. A new leaf is looked up
- * again from the root: a wrong page number may have led there. */
+/* Whether @found, at the cursor, is really the first entry from @position on. A new leaf is looked
+ * up again from the root: a wrong page number may have led there. */
 static bool is_first(struct sr_event_reader *reader, MDB_val found,
                      const uint8_t position[SR_LOG_KEY_BYTES])
 {
@@ -103,7 +103,7 @@ static int read_name(struct sr_event_reader *reader, struct sr_event *ret, struc
 
     if (status == SR_OK) {
         status = sr_name_decrypt(reader->decryptor->lmdb->codec, reader->fields.links,
-                               reader->fields.encrypted_name, &reader->key, err);
+                                 reader->fields.encrypted_name, &reader->key, err);
         ret->key = (struct sr_bytes){reader->key.data, reader->key.size};
     }
     return status;
@@ -137,7 +137,7 @@ int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, str
 {
     sr_buf_clear(&reader->plain);
     return sr_record_decrypt(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->fields,
-                          &event->version, &reader->plain, err);
+                             &event->version, &reader->plain, err);
 }
 
 int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub,

@@ -15,12 +15,12 @@ struct sr_event {
 /* The caller sets decryptor and cursor, which are borrowed. Everything else starts as zero. */
 struct sr_event_reader {
     struct sr_decryptor *decryptor;
-    MDB_cursor *cursor;     /* on the log table, in one read transaction */
-    uintptr_t checked_page; /* its address, in pages */
-    struct sr_buf record;   /* of the last event */
+    MDB_cursor *cursor;      /* on the log table, in one read transaction */
+    uintptr_t checked_page;  /* its address, in pages */
+    struct sr_buf record;    /* of the last event */
     struct sr_record fields; /* of that */
-    struct sr_buf key;      /* its key */
-    struct sr_buf plain;    /* its value */
+    struct sr_buf key;       /* its key */
+    struct sr_buf plain;     /* its value */
 };
 
 /* Read the first event at or after (@revision, @sub). It is decrypted and checked: its header must

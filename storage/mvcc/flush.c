@@ -62,7 +62,7 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
     sr_buf_clear(plain);
     sr_buf_append(plain, entry->value, version->value_size);
     int status = sr_record_encrypt(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
-                                plain, &flush->scratch, err);
+                                   plain, &flush->scratch, err);
     if (status != SR_OK) {
         return status;
     }
@@ -123,7 +123,8 @@ static int fill(struct flush *flush, struct sr_err *err)
                                            &flush->subject_file, err);
         }
         if (status == SR_OK) {
-            status = sr_system_records_write(store, flush->txn, flush->memtable->system_records, err);
+            status =
+                sr_system_records_write(store, flush->txn, flush->memtable->system_records, err);
         }
     }
     if (status == SR_OK) {
@@ -141,15 +142,15 @@ static int fill(struct flush *flush, struct sr_err *err)
         flush->index_buffer.indexed >= flush->limit) {
         atomic_store(&store->compacting_to, flush->compaction.target);
         status = sr_compaction_step(store, flush->txn, &flush->compaction, flush->limit,
-                                     SR_COMPACTION_BATCH_EVENTS, err);
+                                    SR_COMPACTION_BATCH_EVENTS, err);
     }
     if (status != SR_OK) {
         return status;
     }
     if (store->incoming.size > 0) {
-        status =
-            sr_meta_put_encrypted(&store->lmdb, flush->txn, "incoming",
-                               (struct sr_bytes){store->incoming.data, store->incoming.size}, err);
+        status = sr_meta_put_encrypted(
+            &store->lmdb, flush->txn, "incoming",
+            (struct sr_bytes){store->incoming.data, store->incoming.size}, err);
     }
     if (status != SR_OK) {
         return status;
@@ -202,7 +203,7 @@ static void finish_flush(struct flush *flush)
         store->frozen = NULL;
     }
     drained = sr_index_buffer_rotate(store, &flush->index_buffer,
-                                   compacting && flush->index_buffer.indexed < flush->limit);
+                                     compacting && flush->index_buffer.indexed < flush->limit);
     pthread_mutex_unlock(&store->mutex);
     sr_memtable_unref(drained);
     if (memtable == NULL) {

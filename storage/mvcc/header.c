@@ -7,7 +7,7 @@
 #include "base/check.h"
 
 #define TOMBSTONE_BIT UINT32_C(0x80000000)
-#define ENCRYPTED_BIT    UINT32_C(0x40000000)
+#define ENCRYPTED_BIT UINT32_C(0x40000000)
 
 static int invalid_header(int64_t revision, struct sr_err *err)
 {
@@ -53,8 +53,8 @@ int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
 static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
 {
     out = sr_put_varint(out, (uint64_t)(version->mod_revision - version->create_revision));
-    out = sr_put_varint(out,
-                        (uint64_t)version->version << 1 | (version->tombstone || version->encrypted));
+    out = sr_put_varint(out, (uint64_t)version->version << 1 |
+                                 (version->tombstone || version->encrypted));
     return sr_put_varint(out, (uint64_t)version->lease);
 }
 

@@ -6,7 +6,8 @@
 
 #include "storage/mvcc/store_internal.h"
 
-const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure, struct sr_bytes key)
+const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure,
+                                               struct sr_bytes key)
 {
     const struct sr_hidden *hidden = erasure == NULL ? NULL : erasure->hidden;
     for (size_t low = 0, high = hidden == NULL ? 0 : hidden->count; low < high;) {
@@ -25,7 +26,8 @@ const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *er
 
 static const struct sr_system_record *erasure_of(const struct sr_view *view)
 {
-    return view == view->store->writer ? view->store->system_records[SR_SYSTEM_ERASURE] : view->erasure;
+    return view == view->store->writer ? view->store->system_records[SR_SYSTEM_ERASURE]
+                                       : view->erasure;
 }
 
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key)

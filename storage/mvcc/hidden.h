@@ -24,7 +24,8 @@ struct sr_hidden {
 };
 
 /* The hidden subject of @key, or NULL. @erasure is a version of SR_SYSTEM_ERASURE, or NULL. */
-const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure, struct sr_bytes key);
+const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure,
+                                               struct sr_bytes key);
 /* The same for the state that @view shows. Valid while the view is open and the record unchanged.
  */
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key);

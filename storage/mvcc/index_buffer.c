@@ -137,8 +137,8 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     status = sr_links_add(lmdb, cursor, (struct sr_bytes){scratch->data, scratch->size}, err);
     if (status == SR_OK) {
         status = sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
-                                (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
-                                &entry->version, scratch, err);
+                                   (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
+                                   &entry->version, scratch, err);
     }
     if (status != SR_OK) {
         return status;
@@ -152,9 +152,10 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
 }
 
-/* How many entries of @flushing go with @memtable, so that it is gone before `filling` is half full,
- * by either of its bounds. */
-static size_t proportional_batch(const struct sr_memtable *flushing, const struct sr_memtable *memtable)
+/* How many entries of @flushing go with @memtable, so that it is gone before `filling` is half
+ * full, by either of its bounds. */
+static size_t proportional_batch(const struct sr_memtable *flushing,
+                                 const struct sr_memtable *memtable)
 {
     size_t by_bytes =
         entries_of(flushing) * atomic_load(&memtable->bytes) / SR_INDEX_BUFFER_VALUE_BYTES_MAX;
@@ -174,7 +175,8 @@ static size_t batch_entries(const struct sr_store *store, const struct sr_memtab
     size_t batch = BATCH_LEAVES * (entries > leaves && leaves > 0 ? entries / leaves : 1);
     size_t max_entries = store->options.index_buffer_entries_max / 4 + 1;
 
-    if (memtable != NULL && entries_of(memtable) > 0 && proportional_batch(flushing, memtable) < max_entries) {
+    if (memtable != NULL && entries_of(memtable) > 0 &&
+        proportional_batch(flushing, memtable) < max_entries) {
         max_entries = proportional_batch(flushing, memtable);
     }
     return batch < max_entries ? batch : max_entries;
@@ -231,7 +233,7 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_
 }
 
 struct sr_memtable *sr_index_buffer_rotate(struct sr_store *store,
-                                         const struct sr_index_buffer *after, bool force)
+                                           const struct sr_index_buffer *after, bool force)
 {
     struct sr_index_buffer *index_buffer = &store->index_buffer;
     struct sr_memtable *done = NULL;

@@ -57,6 +57,6 @@ void sr_index_buffer_fill(struct sr_store *store, const struct sr_memtable *memt
  * mutex, and store->durable must be up to date. Returns the table that was let go, for
  * sr_memtable_unref. */
 struct sr_memtable *sr_index_buffer_rotate(struct sr_store *store,
-                                         const struct sr_index_buffer *after, bool force);
+                                           const struct sr_index_buffer *after, bool force);
 
 #endif

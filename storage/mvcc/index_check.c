@@ -28,7 +28,7 @@ static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, st
     struct index *index = arg;
     struct sr_version version;
     int status = sr_idx_entry_decrypt(&index->decryptor, index->txn, sr_lmdb_val(key),
-                                   sr_lmdb_val(value), &version, err);
+                                      sr_lmdb_val(value), &version, err);
 
     if (status == SR_OK && version.mod_revision <= index->indexed) {
         index->sum +=

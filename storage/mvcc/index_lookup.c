@@ -36,7 +36,8 @@ static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *
     if (!sr_index_page_is_intact(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
-    return sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, ret_version, &view->err);
+    return sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, ret_version,
+                                &view->err);
 }
 
 int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *wanted,

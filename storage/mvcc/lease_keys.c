@@ -60,7 +60,7 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_
     sr_buf_clear(encrypted);
     size_t size = pack_row(lmdb, lease, name, encrypted, row);
     int status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_LEASE, (struct sr_bytes){row, size},
-                                      (struct sr_bytes){0}, encrypted, err);
+                                  (struct sr_bytes){0}, encrypted, err);
     if (status != SR_OK) {
         return status;
     }
@@ -143,7 +143,7 @@ static int search_memory(struct sr_lease_search *search, struct sr_view *view, s
 
 /* Look at one row. */
 static int visit_row(struct sr_lease_search *search, struct sr_view *view, const MDB_val *row,
-                    const MDB_val *value, struct sr_err *err)
+                     const MDB_val *value, struct sr_err *err)
 {
     struct sr_bytes row_key = {row->mv_data, row->mv_size};
     uint8_t nothing[1];
@@ -155,13 +155,13 @@ static int visit_row(struct sr_lease_search *search, struct sr_view *view, const
     struct sr_bytes links = {value->mv_data, value->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
     struct sr_bytes encrypted = {links.data + links.size, SR_ENCRYPTED_OVERHEAD_BYTES};
     int status = sr_value_decrypt(&view->decryptor, view->txn, SR_DOMAIN_LEASE, row_key, encrypted,
-                                      nothing, &view->err);
+                                  nothing, &view->err);
     if (status == SR_OK) {
         search->last_size = row_key.size - ID_BYTES;
         memcpy(search->last, row_key.data + ID_BYTES, search->last_size);
         status = sr_name_decrypt(view->store->lmdb.codec, links,
-                               (struct sr_bytes){search->last, search->last_size}, &search->name,
-                               &view->err);
+                                 (struct sr_bytes){search->last, search->last_size}, &search->name,
+                                 &view->err);
     }
     if (status != SR_OK) {
         return sr_view_failed(view, err);
@@ -205,7 +205,7 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
 }
 
 int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, size_t max,
-                          struct sr_err *err)
+                         struct sr_err *err)
 {
     if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);

@@ -31,7 +31,7 @@ struct sr_lease_search {
  * found; then sort them with sr_lease_names_sort, as some may be there twice. Otherwise the store
  * has failed. */
 int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, size_t max,
-                          struct sr_err *err);
+                         struct sr_err *err);
 void sr_lease_search_close(struct sr_lease_search *search);
 
 /* Get the names in ascending order, each once. They point into @names. Free the result with

@@ -85,7 +85,7 @@ int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr
 }
 
 static int decrypt_row(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
-                    const MDB_val *encrypted, struct sr_lease *ret, struct sr_err *err)
+                       const MDB_val *encrypted, struct sr_lease *ret, struct sr_err *err)
 {
     uint8_t packed[SR_LEASE_BYTES];
     if (key->mv_size != NUMBER_BYTES ||
@@ -214,8 +214,8 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
     sr_lease_pack(&change->lease, packed);
     sr_buf_clear(encrypted);
     int status = sr_value_encrypt(&store->lmdb, txn, SR_DOMAIN_LEASE,
-                                      (struct sr_bytes){number, sizeof(number)},
-                                      (struct sr_bytes){packed, sizeof(packed)}, encrypted, err);
+                                  (struct sr_bytes){number, sizeof(number)},
+                                  (struct sr_bytes){packed, sizeof(packed)}, encrypted, err);
     if (status != SR_OK) {
         return status;
     }
@@ -230,7 +230,7 @@ static int write_count(struct sr_store *store, MDB_txn *txn, uint64_t granted, s
     uint8_t packed[8];
     sr_put_u64(packed, granted);
     return sr_meta_put_encrypted(&store->lmdb, txn, SR_LEASES_GRANTED_NAME,
-                              (struct sr_bytes){packed, sizeof(packed)}, err);
+                                 (struct sr_bytes){packed, sizeof(packed)}, err);
 }
 
 int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,

@@ -35,7 +35,7 @@ struct sr_leases {
     uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
     struct entry *entry;
     size_t count;
-    size_t capacity;   /* room in held, a power of two; the table has twice as many slots */
+    size_t capacity; /* room in held, a power of two; the table has twice as many slots */
     uint32_t *table; /* place + 1; 0 is empty */
     struct timer *heap;
     size_t timer_count;
@@ -131,7 +131,8 @@ static void sift_down(struct sr_leases *leases, size_t at, struct timer timer)
 
 static struct timer timer_of(const struct entry *entry)
 {
-    return (struct timer){.at_ms = entry->expiry_ms, .number = entry->lease.number, .id = entry->lease.id};
+    return (struct timer){
+        .at_ms = entry->expiry_ms, .number = entry->lease.number, .id = entry->lease.id};
 }
 
 static void make_heap(struct sr_leases *leases)
@@ -152,7 +153,8 @@ static void add_timer(struct sr_leases *leases, const struct entry *entry)
         return;
     }
     if (leases->timer_count == leases->timer_capacity) {
-        leases->timer_capacity = leases->timer_capacity == 0 ? INITIAL_CAPACITY : leases->timer_capacity * 2;
+        leases->timer_capacity =
+            leases->timer_capacity == 0 ? INITIAL_CAPACITY : leases->timer_capacity * 2;
         leases->heap = sr_realloc(leases->heap, leases->timer_capacity * sizeof(*leases->heap));
     }
     leases->timer_count++;
@@ -246,7 +248,8 @@ uint64_t sr_leases_granted(const struct sr_store *store)
 
 /* ---- Time ---- */
 
-static uint64_t full_ttl_expiry(const struct sr_leases *leases, const struct entry *entry, uint64_t now_ms)
+static uint64_t full_ttl_expiry(const struct sr_leases *leases, const struct entry *entry,
+                                uint64_t now_ms)
 {
     uint64_t from_ms = now_ms > leases->from_ms ? now_ms : leases->from_ms;
     return from_ms + (uint64_t)entry->lease.ttl * 1000;
@@ -301,7 +304,7 @@ uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms)
 
 /* Look at the first lease of the heap, whose time has come. Returns whether it has run out. */
 static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t retry_ms,
-                          struct sr_lease *ret)
+                           struct sr_lease *ret)
 {
     struct timer timer = leases->heap[0];
     struct entry *entry = find(leases, timer.id);
@@ -324,7 +327,7 @@ static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t r
 }
 
 size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,
-                         struct sr_lease *out, size_t max)
+                              struct sr_lease *out, size_t max)
 {
     struct sr_leases *leases = store->leases;
     size_t count = 0;
@@ -355,7 +358,8 @@ int64_t *sr_leases_list(struct sr_store *store, uint64_t now_ms, size_t *ret_cou
     for (size_t i = 0; i < count; i++) {
         const struct entry *entry = &leases->entry[i];
         order[i] = timer_of(entry);
-        order[i].at_ms = entry->expiry_ms == 0 ? full_ttl_expiry(leases, entry, now_ms) : entry->expiry_ms;
+        order[i].at_ms =
+            entry->expiry_ms == 0 ? full_ttl_expiry(leases, entry, now_ms) : entry->expiry_ms;
     }
     pthread_mutex_unlock(&leases->mutex);
     qsort(order, count, sizeof(*order), compare_timers);

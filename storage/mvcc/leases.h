@@ -57,9 +57,10 @@ uint64_t sr_lease_remaining_ms(struct sr_store *store, int64_t id, uint64_t now_
 /* Let a lease begin anew, unless it has run out. Returns as sr_lease_remaining_ms. */
 uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms);
 /* Find up to @max leases that have run out. From now on they cannot be
- * renewed until the next sr_leases_promote. One that is still there after @retry_ms is found again. */
+ * renewed until the next sr_leases_promote. One that is still there after @retry_ms is found again.
+ */
 size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,
-                         struct sr_lease *out, size_t max);
+                              struct sr_lease *out, size_t max);
 /* Get the ids of all leases, those that end soonest first, as far as this node knows. Free the
  * result with sr_free. */
 int64_t *sr_leases_list(struct sr_store *store, uint64_t now_ms, size_t *ret_count);

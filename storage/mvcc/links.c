@@ -25,8 +25,8 @@ static int put_link(struct sr_lmdb *lmdb, MDB_cursor *cursor, MDB_val key, struc
     static const struct sr_version version = {.mod_revision = SR_LINK_REVISION, .tombstone = true};
     struct sr_buf header = {0};
     int status =
-        sr_header_encrypt(lmdb, mdb_cursor_txn(cursor), (struct sr_bytes){key.mv_data, SR_LINK_BYTES},
-                       &version, &header, err);
+        sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
+                          (struct sr_bytes){key.mv_data, SR_LINK_BYTES}, &version, &header, err);
 
     if (status == SR_OK) {
         MDB_val value = {header.size, header.data};

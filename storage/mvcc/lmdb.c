@@ -270,7 +270,8 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
 }
 
 /* Check the file before LMDB reads it. */
-static int check_pages(const struct sr_store_options *options, bool *ret_fully_checked, struct sr_err *err)
+static int check_pages(const struct sr_store_options *options, bool *ret_fully_checked,
+                       struct sr_err *err)
 {
     char path[PATH_MAX];
     int major = 0;

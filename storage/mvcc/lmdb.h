@@ -33,11 +33,11 @@
 #include "storage/mvcc/store.h"
 #include "storage/mvcc/table_digest.h"
 
-#define SR_STORE_FORMAT          1
+#define SR_STORE_FORMAT             1
 
 #define SR_ENCRYPTED_PREFIX_BYTES   12
 #define SR_ENCRYPTED_OVERHEAD_BYTES (SR_ENCRYPTED_PREFIX_BYTES + SR_AEAD_TAG_BYTES)
-#define SR_SHORT_BIT             0x80u
+#define SR_SHORT_BIT                0x80u
 
 /* The epoch under which this process seals. Only for the flush thread. */
 struct sr_session {
@@ -103,15 +103,15 @@ int sr_lmdb_failed(int code, const char *what, struct sr_err *err);
 /* Seal @plain and append the result to @out. If needed, this starts an epoch and stores its salt
  * through @txn. */
 int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
-                         struct sr_bytes plain, struct sr_buf *out, struct sr_err *err);
+                     struct sr_bytes plain, struct sr_buf *out, struct sr_err *err);
 /* Call this when a transaction with sealed values has ended. */
 void sr_value_txn_end(struct sr_lmdb *lmdb, bool committed);
 
 /* Write value @name of `meta` as it is, and seal @plain into it. */
 int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes value,
                 struct sr_err *err);
-int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes plain,
-                       struct sr_err *err);
+int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
+                          struct sr_bytes plain, struct sr_err *err);
 /* Encrypt @packed and the table digests as the value "state". This must be the last write of @txn.
  */
 int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,
@@ -136,17 +136,17 @@ void sr_decryptor_close(struct sr_decryptor *decryptor);
 /* Decrypt @encrypted to @out, which takes sealed.size less SR_ENCRYPTED_OVERHEAD_BYTES. SR_CORRUPT
  * when it is no sealed value or is not authentic. */
 int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
-                         struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
-                         struct sr_err *err);
+                     struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
+                     struct sr_err *err);
 /* Value @name of `meta` as it is. SR_CORRUPT when there is none. */
 int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_val *ret,
                 struct sr_err *err);
 /* The size of value @name of `meta`, decrypted. SR_NOT_FOUND, without @err, when there is none. */
 int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
-                        size_t *ret_size, struct sr_err *err);
+                           size_t *ret_size, struct sr_err *err);
 /* Decrypt value @name of `meta`, which must hold @size bytes. */
-int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name, uint8_t *out,
-                       size_t size, struct sr_err *err);
+int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name,
+                          uint8_t *out, size_t size, struct sr_err *err);
 /* Decrypt the @size bytes and the digests that sr_meta_put_state stored, and verify that `meta` has
  * exactly the rows that it had then. SR_CORRUPT. */
 int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out, size_t size,

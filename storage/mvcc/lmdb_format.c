@@ -8,7 +8,7 @@
 
 #define FORMAT_BYTES       36
 #define FORMAT_FEATURES_AT 12
-#define FORMAT_DATA_KEY_AT      32
+#define FORMAT_DATA_KEY_AT 32
 #define CHECK_AAD_PREFIX   "check"
 
 #define FEATURES_KNOWN     (SR_STORE_LEASES | SR_STORE_SHORT | SR_STORE_AUDIT | SR_STORE_SUBJECTS)
@@ -32,11 +32,12 @@ static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[F
 
     if (status == SR_OK) {
         status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_META,
-                                      (struct sr_bytes){aad, check_aad(aad, format)},
-                                      (struct sr_bytes){0}, &encrypted, err);
+                                  (struct sr_bytes){aad, check_aad(aad, format)},
+                                  (struct sr_bytes){0}, &encrypted, err);
     }
     if (status == SR_OK) {
-        status = sr_meta_put(lmdb, txn, "check", (struct sr_bytes){encrypted.data, encrypted.size}, err);
+        status =
+            sr_meta_put(lmdb, txn, "check", (struct sr_bytes){encrypted.data, encrypted.size}, err);
     }
     sr_buf_close(&encrypted);
     return status;
@@ -139,8 +140,8 @@ static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FO
     }
     sr_decryptor_init(&decryptor, lmdb);
     status = sr_value_decrypt(&decryptor, txn, SR_DOMAIN_META,
-                                  (struct sr_bytes){aad, check_aad(aad, format)},
-                                  (struct sr_bytes){value.mv_data, value.mv_size}, nothing, err);
+                              (struct sr_bytes){aad, check_aad(aad, format)},
+                              (struct sr_bytes){value.mv_data, value.mv_size}, nothing, err);
     sr_decryptor_close(&decryptor);
     if (status == SR_CORRUPT) {
         return sr_err_set(err, SR_KEY,

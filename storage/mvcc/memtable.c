@@ -131,7 +131,8 @@ static void slot_publish(struct sr_memtable_index *index, struct sr_memtable_slo
     atomic_store_explicit(head, bucket, memory_order_release);
 }
 
-static void prefetch_slots(const struct sr_memtable_index *index, const uint32_t *hashes, size_t count)
+static void prefetch_slots(const struct sr_memtable_index *index, const uint32_t *hashes,
+                           size_t count)
 {
     const struct sr_memtable_slot *slots[SR_PREFETCH_KEYS_MAX];
     size_t found = 0;
@@ -304,7 +305,7 @@ const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tabl
 }
 
 void sr_memtables_prefetch_keys(struct sr_memtable *const *tables, size_t count,
-                         const struct sr_bytes *keys, size_t key_count)
+                                const struct sr_bytes *keys, size_t key_count)
 {
     uint32_t hashes[SR_PREFETCH_KEYS_MAX];
 

@@ -37,7 +37,7 @@ struct sr_state {
     uint64_t leases_granted; /* ever: the number of the last lease; 0: there was none */
 };
 
-struct sr_dedup_entry;   /* storage/mvcc/request_ids.h */
+struct sr_dedup_entry;  /* storage/mvcc/request_ids.h */
 struct sr_lease_change; /* storage/mvcc/lease_table.h */
 struct sr_memtable_index;
 struct sr_memtable_slot;
@@ -69,7 +69,7 @@ struct sr_memtable {
     struct sr_audit_row *audit_last;
     size_t audit_bytes; /* counted likewise */
 
-    struct sr_state state;           /* set by the freeze */
+    struct sr_state state;                                      /* set by the freeze */
     struct sr_system_record *system_records[SR_SYSTEM_RECORDS]; /* likewise: references */
 };
 
@@ -124,10 +124,10 @@ const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtab
  */
 const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tables, size_t count,
                                                  struct sr_bytes key, int64_t revision);
-/* Bring into the processor's cache what sr_memtables_get will read for @keys, SR_PREFETCH_KEYS_MAX at
- * most. Together they wait for memory about as long as one does. */
+/* Bring into the processor's cache what sr_memtables_get will read for @keys, SR_PREFETCH_KEYS_MAX
+ * at most. Together they wait for memory about as long as one does. */
 void sr_memtables_prefetch_keys(struct sr_memtable *const *tables, size_t count,
-                         const struct sr_bytes *keys, size_t key_count);
+                                const struct sr_bytes *keys, size_t key_count);
 /* Put @cursor before the first key at or after @key. With @above, the key must be greater. */
 void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtable *memtable,
                       struct sr_bytes key, bool above);

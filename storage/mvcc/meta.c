@@ -90,8 +90,8 @@ static int read_clock(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_re
         return SR_OK; /* it does not run yet */
     }
     if (status == SR_OK) {
-        status =
-            sr_meta_get_decrypted(decryptor, txn, SR_REQUEST_CLOCK_NAME, packed, sizeof(packed), err);
+        status = sr_meta_get_decrypted(decryptor, txn, SR_REQUEST_CLOCK_NAME, packed,
+                                       sizeof(packed), err);
     }
     return status == SR_OK ? sr_request_clock_unpack(packed, ret, err) : status;
 }
@@ -107,8 +107,8 @@ static int read_leases_granted(struct sr_decryptor *decryptor, MDB_txn *txn, uin
         return SR_OK;
     }
     if (status == SR_OK) {
-        status =
-            sr_meta_get_decrypted(decryptor, txn, SR_LEASES_GRANTED_NAME, packed, sizeof(packed), err);
+        status = sr_meta_get_decrypted(decryptor, txn, SR_LEASES_GRANTED_NAME, packed,
+                                       sizeof(packed), err);
     }
     if (status == SR_OK) {
         *ret = sr_get_u64(packed);

@@ -26,22 +26,23 @@ int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write meta", err);
 }
 
-int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes plain,
-                       struct sr_err *err)
+int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
+                          struct sr_bytes plain, struct sr_err *err)
 {
     struct sr_buf encrypted = {0};
     int status =
         sr_value_encrypt(lmdb, txn, SR_DOMAIN_META, sr_bytes_of(name), plain, &encrypted, err);
 
     if (status == SR_OK) {
-        status = sr_meta_put(lmdb, txn, name, (struct sr_bytes){encrypted.data, encrypted.size}, err);
+        status =
+            sr_meta_put(lmdb, txn, name, (struct sr_bytes){encrypted.data, encrypted.size}, err);
     }
     sr_buf_close(&encrypted);
     return status;
 }
 
 int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
-                        size_t *ret_size, struct sr_err *err)
+                           size_t *ret_size, struct sr_err *err)
 {
     MDB_val key = sr_lmdb_val(sr_bytes_of(name));
     MDB_val encrypted;
@@ -60,8 +61,8 @@ int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char 
     return SR_OK;
 }
 
-int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name, uint8_t *out,
-                       size_t size, struct sr_err *err)
+int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name,
+                          uint8_t *out, size_t size, struct sr_err *err)
 {
     MDB_val encrypted;
     int status = sr_meta_get(decryptor->lmdb, txn, name, &encrypted, err);
@@ -73,7 +74,7 @@ int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
         return sr_err_set(err, SR_CORRUPT, "meta: %s has %zu bytes", name, encrypted.mv_size);
     }
     status = sr_value_decrypt(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
-                                  (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out, err);
+                              (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "meta: %s", name);
 }
 

@@ -21,7 +21,7 @@ struct sr_version {
     uint32_t sub;        /* place within its revision */
     uint32_t value_size; /* of the plaintext */
     bool tombstone;      /* then create_revision and version are 0 */
-    bool encrypted;         /* the value is, under the key of its subject (subject_value.h) */
+    bool encrypted;      /* the value is, under the key of its subject (subject_value.h) */
 };
 
 /* How much work may still be done. Each name looked at counts as one; reading a value counts as one
@@ -73,7 +73,7 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan
  * after sr_scan_position. */
 int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
-                  struct sr_version *ret_version, struct sr_err *err);
+                 struct sr_version *ret_version, struct sr_err *err);
 /* The last name that the scan has looked at; empty if there is none yet. Valid until the next
  * call. */
 struct sr_bytes sr_scan_position(const struct sr_scan *scan);

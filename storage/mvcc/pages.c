@@ -29,7 +29,8 @@ struct tables {
     bool quick; /* of the tables that grow with the data, check the first leaf only */
 };
 
-static int stop_immediately(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+static int stop_immediately(void *arg, struct sr_bytes key, struct sr_bytes value,
+                            struct sr_err *err)
 {
     (void)arg;
     (void)key;

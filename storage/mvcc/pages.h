@@ -39,7 +39,8 @@ struct sr_pages_visitor {
  * writes here), SR_IO. */
 int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err);
 /* The same, if the file has at most @bytes_max, or that is 0. Otherwise the tables that grow with
- * the data are checked from their root to their first leaf only. @ret_fully_checked says which it was. */
+ * the data are checked from their root to their first leaf only. @ret_fully_checked says which it
+ * was. */
 int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
                          bool *ret_fully_checked, struct sr_err *err);
 /* Check table @name, whose keys are ordered as bytes, from the key @from to its end. */

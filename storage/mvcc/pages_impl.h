@@ -94,7 +94,7 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
 /* Read a value of @size bytes from the overflow pages that start at @page, and append it to @out.
  * They are marked as used. @ret_pages is their number. */
 int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
-                     uint64_t *ret_pages, struct sr_err *err);
+                          uint64_t *ret_pages, struct sr_err *err);
 
 /* ---- pages.c ---- */
 

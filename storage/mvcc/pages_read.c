@@ -259,7 +259,7 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
 }
 
 int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
-                     uint64_t *ret_pages, struct sr_err *err)
+                          uint64_t *ret_pages, struct sr_err *err)
 {
     uint8_t header[PAGE_HEADER];
     uint64_t least = (PAGE_HEADER + (uint64_t)size + file->page_size - 1) / file->page_size;

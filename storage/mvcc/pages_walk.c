@@ -196,8 +196,8 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
     }
     if ((node->flags & NODE_BIG) != 0) {
         sr_buf_clear(&walk->big);
-        status = sr_page_read_overflow(walk->file, sr_page_u64(node->data), node->data_size, &walk->big,
-                                  &pages, err);
+        status = sr_page_read_overflow(walk->file, sr_page_u64(node->data), node->data_size,
+                                       &walk->big, &pages, err);
         value.data = walk->big.data;
     }
     walk->overflow_pages += pages;

@@ -15,7 +15,8 @@
 
 /* ---- One version ---- */
 
-struct sr_system_record *sr_system_record_new(struct sr_bytes packed, struct sr_system_record_secret *secret)
+struct sr_system_record *sr_system_record_new(struct sr_bytes packed,
+                                              struct sr_system_record_secret *secret)
 {
     struct sr_system_record *record = sr_zalloc(sizeof(*record) + packed.size);
     atomic_init(&record->references, 1);
@@ -71,7 +72,7 @@ void sr_system_record_secret_unref(struct sr_system_record_secret *secret)
 
 /* Append value @name of `meta`, if it exists. */
 static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name,
-                       struct sr_buf *out, struct sr_err *err)
+                          struct sr_buf *out, struct sr_err *err)
 {
     size_t size = 0;
     size_t before = out->size;
@@ -88,8 +89,9 @@ static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
     return status;
 }
 
-int sr_system_record_read(const struct sr_system_record_type *type, struct sr_decryptor *decryptor, MDB_txn *txn,
-                 struct sr_buf *ret_packed, struct sr_buf *ret_secret, struct sr_err *err)
+int sr_system_record_read(const struct sr_system_record_type *type, struct sr_decryptor *decryptor,
+                          MDB_txn *txn, struct sr_buf *ret_packed, struct sr_buf *ret_secret,
+                          struct sr_err *err)
 {
     int status = read_decrypted(decryptor, txn, type->name, ret_packed, err);
     if (status == SR_OK && type->secret_name != NULL) {
@@ -99,8 +101,9 @@ int sr_system_record_read(const struct sr_system_record_type *type, struct sr_de
 }
 
 /* Make a version from bytes that come from outside, and check it. */
-static int decode_record(const struct sr_store *store, enum sr_system_record_id id, struct sr_bytes packed,
-                     struct sr_bytes secret, struct sr_system_record **ret, struct sr_err *err)
+static int decode_record(const struct sr_store *store, enum sr_system_record_id id,
+                         struct sr_bytes packed, struct sr_bytes secret,
+                         struct sr_system_record **ret, struct sr_err *err)
 {
     const struct sr_system_record_type *type = &store->record_types[id];
     if (secret.size != type->secret_bytes) {
@@ -117,7 +120,8 @@ static int decode_record(const struct sr_store *store, enum sr_system_record_id 
     return SR_OK;
 }
 
-static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_id id, struct sr_err *err)
+static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_id id,
+                    struct sr_err *err)
 {
     const struct sr_system_record_type *type = &store->record_types[id];
     struct sr_buf packed = {0};
@@ -126,7 +130,7 @@ static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_
     int status = sr_system_record_read(type, &store->decryptor, txn, &packed, &secret, err);
     if (status == SR_OK && packed.size > 0) {
         status = decode_record(store, id, (struct sr_bytes){packed.data, packed.size},
-                           (struct sr_bytes){secret.data, secret.size}, &record, err);
+                               (struct sr_bytes){secret.data, secret.size}, &record, err);
     }
     sr_buf_close(&packed);
     sr_buf_wipe(&secret);
@@ -151,8 +155,9 @@ int sr_system_records_load(struct sr_store *store, MDB_txn *txn, struct sr_err *
     return status;
 }
 
-int sr_system_records_write(struct sr_store *store, MDB_txn *txn, struct sr_system_record *const records[SR_SYSTEM_RECORDS],
-                   struct sr_err *err)
+int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
+                            struct sr_system_record *const records[SR_SYSTEM_RECORDS],
+                            struct sr_err *err)
 {
     int status = SR_OK;
     for (size_t id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
@@ -163,12 +168,12 @@ int sr_system_records_write(struct sr_store *store, MDB_txn *txn, struct sr_syst
             continue;
         }
         status = sr_meta_put_encrypted(&store->lmdb, txn, type->name,
-                                    (struct sr_bytes){record->packed, record->size}, err);
+                                       (struct sr_bytes){record->packed, record->size}, err);
         if (status == SR_OK && record->secret != NULL &&
             (durable == NULL || durable->secret != record->secret)) {
-            status =
-                sr_meta_put_encrypted(&store->lmdb, txn, type->secret_name,
-                                   (struct sr_bytes){record->secret->bytes, record->secret->size}, err);
+            status = sr_meta_put_encrypted(
+                &store->lmdb, txn, type->secret_name,
+                (struct sr_bytes){record->secret->bytes, record->secret->size}, err);
         }
     }
     return status;
@@ -182,8 +187,8 @@ static void replace(struct sr_system_record **slot, struct sr_system_record *rec
     *slot = record;
 }
 
-int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id, struct sr_bytes packed,
-                   struct sr_bytes secret, struct sr_err *err)
+int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id,
+                            struct sr_bytes packed, struct sr_bytes secret, struct sr_err *err)
 {
     sr_check(id < SR_SYSTEM_RECORDS);
     struct sr_system_record *record = NULL;
@@ -194,8 +199,9 @@ int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id,
     return status;
 }
 
-int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash, enum sr_system_record_id id,
-                    struct sr_system_record *next, struct sr_err *err)
+int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,
+                             enum sr_system_record_id id, struct sr_system_record *next,
+                             struct sr_err *err)
 {
     sr_check(id < SR_SYSTEM_RECORDS);
     const struct sr_system_record *before = store->system_records[id];
@@ -204,7 +210,7 @@ int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash, 
     replace(&store->system_records[id], next);
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
     sr_statehash_system_record(hash, store->record_types[id].event,
-                      (struct sr_bytes){next->packed, next->size});
+                               (struct sr_bytes){next->packed, next->size});
     return sr_statehash_end(hash, store->apply.hash, err);
 }
 
@@ -223,7 +229,8 @@ void sr_system_records_publish(struct sr_store *store)
     }
 }
 
-struct sr_system_record *sr_system_record_published(struct sr_store *store, enum sr_system_record_id id)
+struct sr_system_record *sr_system_record_published(struct sr_store *store,
+                                                    enum sr_system_record_id id)
 {
     sr_check(id < SR_SYSTEM_RECORDS);
     pthread_mutex_lock(&store->mutex);
@@ -232,7 +239,8 @@ struct sr_system_record *sr_system_record_published(struct sr_store *store, enum
     return record;
 }
 
-void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS], struct sr_system_record *ret[SR_SYSTEM_RECORDS])
+void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS],
+                           struct sr_system_record *ret[SR_SYSTEM_RECORDS])
 {
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         ret[id] = sr_system_record_ref(from[id]);

@@ -33,7 +33,7 @@ struct sr_statehash;
 struct sr_store;
 
 enum sr_system_record_id {
-    SR_SYSTEM_MEMBERSHIP,        /* storage/state/cluster_record.c */
+    SR_SYSTEM_MEMBERSHIP,     /* storage/state/cluster_record.c */
     SR_SYSTEM_CATALOG,        /* storage/state/backup_record.c */
     SR_SYSTEM_USERS,          /* storage/state/users_record.c */
     SR_SYSTEM_SESSIONS,       /* storage/state/sessions.c */
@@ -59,7 +59,7 @@ struct sr_system_record {
     /* Facts that the row's check has computed once, for those who ask with every command. */
     unsigned cached[SR_SYSTEM_CACHED_FIELDS];
     struct sr_system_record_secret *secret; /* a reference; NULL: there is none */
-    struct sr_hidden *hidden;      /* of the erasure record (hidden.h); owned; may be NULL */
+    struct sr_hidden *hidden; /* of the erasure record (hidden.h); owned; may be NULL */
     size_t size;
     uint8_t packed[];
 };
@@ -70,8 +70,8 @@ struct sr_system_record_type {
     size_t secret_bytes;
     uint32_t
         snapshot_flag; /* the incompatible feature of snapshots with this part; 0: all have it */
-    bool is_cluster_local;        /* stays in this cluster: archives do not contain it */
-    uint8_t event;     /* the kind byte of its events in the state hash */
+    bool is_cluster_local; /* stays in this cluster: archives do not contain it */
+    uint8_t event;         /* the kind byte of its events in the state hash */
     /* Check @record, which comes from a disk, a snapshot or a command, and set its epoch and facts.
      * SR_CORRUPT when it is no valid record, or when the secret is not the record's own. */
     int (*check)(const struct sr_store *store, struct sr_system_record *record, struct sr_err *err);
@@ -85,32 +85,38 @@ struct sr_system_record_type {
 
 /* Make a version from a copy of @packed. It takes over the reference @secret (NULL: none). Epoch
  * and facts are 0. */
-struct sr_system_record *sr_system_record_new(struct sr_bytes packed, struct sr_system_record_secret *secret);
-struct sr_system_record *sr_system_record_ref(struct sr_system_record *record); /* one more reference; NULL is fine */
-void sr_system_record_unref(struct sr_system_record *record);          /* NULL is fine */
+struct sr_system_record *sr_system_record_new(struct sr_bytes packed,
+                                              struct sr_system_record_secret *secret);
+struct sr_system_record *
+sr_system_record_ref(struct sr_system_record *record);        /* one more reference; NULL is fine */
+void sr_system_record_unref(struct sr_system_record *record); /* NULL is fine */
 
 struct sr_system_record_secret *sr_system_record_secret_new(struct sr_bytes secret); /* copied */
 struct sr_system_record_secret *sr_system_record_secret_ref(struct sr_system_record_secret *secret);
-void sr_system_record_secret_unref(struct sr_system_record_secret *secret); /* the last one wipes it; NULL is fine */
+void sr_system_record_secret_unref(
+    struct sr_system_record_secret *secret); /* the last one wipes it; NULL is fine */
 
 /* ---- In a store ---- */
 
 /* Any thread: a reference to the version that readers see. NULL: there is none. */
-struct sr_system_record *sr_system_record_published(struct sr_store *store, enum sr_system_record_id id);
+struct sr_system_record *sr_system_record_published(struct sr_store *store,
+                                                    enum sr_system_record_id id);
 
 /* Apply thread: make @next the current version and add it to the state hash. Takes over the
  * reference. SR_CRYPTO. */
-int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash, enum sr_system_record_id id,
-                    struct sr_system_record *next, struct sr_err *err);
+int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,
+                             enum sr_system_record_id id, struct sr_system_record *next,
+                             struct sr_err *err);
 
 /* Store the record and secret from a snapshot. @packed empty: the part does not exist yet.
  * SR_CORRUPT. */
-int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id, struct sr_bytes packed,
-                   struct sr_bytes secret, struct sr_err *err);
+int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id,
+                            struct sr_bytes packed, struct sr_bytes secret, struct sr_err *err);
 /* For snapshots: append the record that @txn sees to @ret_packed, and its secret to @ret_secret,
  * which the caller wipes. If there is no record, both stay unchanged. */
-int sr_system_record_read(const struct sr_system_record_type *type, struct sr_decryptor *decryptor, MDB_txn *txn,
-                 struct sr_buf *ret_packed, struct sr_buf *ret_secret, struct sr_err *err);
+int sr_system_record_read(const struct sr_system_record_type *type, struct sr_decryptor *decryptor,
+                          MDB_txn *txn, struct sr_buf *ret_packed, struct sr_buf *ret_secret,
+                          struct sr_err *err);
 
 /* ---- All of them, for the store ---- */
 
@@ -119,10 +125,12 @@ int sr_system_records_load(struct sr_store *store, MDB_txn *txn, struct sr_err *
 /* Let readers see the current versions. The caller holds the mutex. */
 void sr_system_records_publish(struct sr_store *store);
 /* Flush thread: write the versions in @records that LMDB does not have yet. */
-int sr_system_records_write(struct sr_store *store, MDB_txn *txn, struct sr_system_record *const records[SR_SYSTEM_RECORDS],
-                   struct sr_err *err);
+int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
+                            struct sr_system_record *const records[SR_SYSTEM_RECORDS],
+                            struct sr_err *err);
 /* Take a reference to each of @from. */
-void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS], struct sr_system_record *ret[SR_SYSTEM_RECORDS]);
+void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS],
+                           struct sr_system_record *ret[SR_SYSTEM_RECORDS]);
 /* Release the references and set them to NULL. */
 void sr_system_records_unref(struct sr_system_record *records[SR_SYSTEM_RECORDS]);
 

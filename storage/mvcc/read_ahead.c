@@ -47,8 +47,8 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     __builtin_prefetch(begin + page_bytes); /* the translation of its address takes longest */
     sr_prefetch_page(begin);
     uintptr_t until = page + (4 * ahead->run < AHEAD_MAX ? 4 * ahead->run : AHEAD_MAX);
-    for (ahead->requested = ahead->requested > page ? ahead->requested : page; ahead->requested < until;
-         ahead->requested += CHUNK_PAGES) {
+    for (ahead->requested = ahead->requested > page ? ahead->requested : page;
+         ahead->requested < until; ahead->requested += CHUNK_PAGES) {
         (void)madvise(begin + (ahead->requested - page) * page_bytes, CHUNK_PAGES * page_bytes,
                       MADV_WILLNEED);
     }

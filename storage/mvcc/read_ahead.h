@@ -16,10 +16,10 @@ void sr_prefetch_page(const uint8_t *page);
 
 /* Follows one reader. It begins as zeros. Pages are addresses divided by their size. */
 struct sr_read_ahead {
-    bool is_disabled;     /* the reader looks after the cache itself */
-    uintptr_t page;  /* the furthest of the run */
+    bool is_disabled;    /* the reader looks after the cache itself */
+    uintptr_t page;      /* the furthest of the run */
     uintptr_t requested; /* pages before this one were asked for */
-    size_t run;      /* pages in a row that were close behind each other */
+    size_t run;          /* pages in a row that were close behind each other */
 };
 
 /* The reader has come to @at, in LMDB's map. If it goes through the file in order, ask for what

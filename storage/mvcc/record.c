@@ -55,7 +55,7 @@ static struct sr_bytes aad_of(uint8_t out[AAD_BYTES], uint8_t table, struct sr_b
 /* ---- The index ---- */
 
 int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
-                   const struct sr_version *version, struct sr_buf *out, struct sr_err *err)
+                      const struct sr_version *version, struct sr_buf *out, struct sr_err *err)
 {
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
@@ -64,12 +64,12 @@ int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encryp
 
     sr_buf_clear(out);
     return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'i', encrypted_name, version), plain,
-                                out, err);
+                            out, err);
 }
 
 int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
-                   int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
-                   struct sr_err *err)
+                      int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
+                      struct sr_err *err)
 {
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
@@ -83,16 +83,16 @@ int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
     *ret_version = (struct sr_version){.mod_revision = revision};
     int status =
         sr_value_decrypt(decryptor, txn, shortened ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER,
-                             aad_of(aad, 'i', encrypted_name, ret_version),
-                             (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, header, err);
+                         aad_of(aad, 'i', encrypted_name, ret_version),
+                         (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, header, err);
     if (status != SR_OK) {
         return sr_err_prefix(err, "header of revision %lld", (long long)revision);
     }
     return sr_header_unpack_index(plain, shortened, ret_version, err);
 }
 
-int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val encrypted,
-                      struct sr_version *ret_version, struct sr_err *err)
+int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
+                         MDB_val encrypted, struct sr_version *ret_version, struct sr_err *err)
 {
     struct sr_bytes name = {key.mv_data, 0};
     int64_t revision = 0;
@@ -106,8 +106,8 @@ int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val k
 /* ---- The log ---- */
 
 int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
-                   const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
-                   struct sr_err *err)
+                      const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
+                      struct sr_err *err)
 {
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
@@ -134,7 +134,7 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
         sr_buf_close(&links);
     }
     return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'l', name, version),
-                                (struct sr_bytes){value->data, value->size}, out, err);
+                            (struct sr_bytes){value->data, value->size}, out, err);
 }
 
 /* Read what precedes the links of a record, all of which is in its first piece. Returns the size of
@@ -205,7 +205,7 @@ int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *r
 }
 
 int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
-                   struct sr_version *version, struct sr_buf *value, struct sr_err *err)
+                      struct sr_version *version, struct sr_buf *value, struct sr_err *err)
 {
     uint8_t aad[AAD_BYTES];
     size_t before = value->size;

@@ -76,14 +76,14 @@ static inline void sr_log_key_pack(uint8_t out[SR_LOG_KEY_BYTES], int64_t revisi
 
 /* Flush thread: set @out to the sealed header of @version. */
 int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
-                   const struct sr_version *version, struct sr_buf *out, struct sr_err *err);
+                      const struct sr_version *version, struct sr_buf *out, struct sr_err *err);
 /* Decrypt the header @encrypted of the idx entry (@encrypted_name, @revision). */
 int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
-                   int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
-                   struct sr_err *err);
+                      int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
+                      struct sr_err *err);
 /* The same for an entry whose @key is not parsed yet. SR_CORRUPT, SR_KEY. */
-int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val encrypted,
-                      struct sr_version *ret_version, struct sr_err *err);
+int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
+                         MDB_val encrypted, struct sr_version *ret_version, struct sr_err *err);
 
 /* The parts of a record. Nothing is proved of them. */
 struct sr_record {
@@ -96,8 +96,8 @@ struct sr_record {
 /* Flush thread: set @out to the record of @version. Header and padding are appended to @value for
  * that. */
 int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
-                   const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
-                   struct sr_err *err);
+                      const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
+                      struct sr_err *err);
 /* Find the encrypted name in @first, the first piece of a record. False: it has none. */
 bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name);
 /* Set @links to those in the record of @version, through @cursor on the log table. They are not
@@ -110,7 +110,7 @@ int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *r
 /* Decrypt @record, which was found at the revision and sub of @version. Complete @version, and
  * append the value to @value. SR_CORRUPT, SR_KEY. */
 int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
-                   struct sr_version *version, struct sr_buf *value, struct sr_err *err);
+                      struct sr_version *version, struct sr_buf *value, struct sr_err *err);
 /* How large the record of @version is, whose first piece is @first. */
 size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
                        const struct sr_version *version);

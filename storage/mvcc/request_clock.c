@@ -54,14 +54,16 @@ static void expire_samples(struct sr_request_clock *clock)
         clock->first = clock->samples[expired++].number;
     }
     clock->sample_count -= expired;
-    memmove(clock->samples, clock->samples + expired, clock->sample_count * sizeof(clock->samples[0]));
+    memmove(clock->samples, clock->samples + expired,
+            clock->sample_count * sizeof(clock->samples[0]));
 }
 
 void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uint64_t first,
                            uint64_t next)
 {
     if (!clock->is_running) {
-        *clock = (struct sr_request_clock){.is_running = true, .latest_ms = wall_ms, .first = first};
+        *clock =
+            (struct sr_request_clock){.is_running = true, .latest_ms = wall_ms, .first = first};
     }
     advance(clock, wall_ms);
     expire_samples(clock);
@@ -97,13 +99,13 @@ int sr_request_clock_unpack(const uint8_t in[SR_REQUEST_CLOCK_BYTES], struct sr_
     uint64_t number = clock.first;
     /* Full, there must be one that is passed before the next is made. */
     bool is_valid = clock.sample_count <= SR_REQUEST_RETENTION_MS / SAMPLE_INTERVAL_MS + 1 &&
-                clock.now_ms < UINT64_MAX / 2 && clock.earlier < EARLIER_MAX;
+                    clock.now_ms < UINT64_MAX / 2 && clock.earlier < EARLIER_MAX;
     for (uint32_t i = 0; is_valid && i < clock.sample_count; i++) {
         clock.samples[i].at_ms = sr_get_u64(in + 32 + (size_t)i * 16);
         clock.samples[i].number = sr_get_u64(in + 40 + (size_t)i * 16);
         is_valid = clock.samples[i].number >= number &&
-               clock.samples[i].at_ms >= at_ms + (i > 0) * SAMPLE_INTERVAL_MS &&
-               clock.samples[i].at_ms <= clock.now_ms;
+                   clock.samples[i].at_ms >= at_ms + (i > 0) * SAMPLE_INTERVAL_MS &&
+                   clock.samples[i].at_ms <= clock.now_ms;
         number = clock.samples[i].number;
         at_ms = clock.samples[i].at_ms;
     }

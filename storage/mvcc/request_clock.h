@@ -26,7 +26,7 @@
 #define SR_REQUEST_SAMPLES_MAX 32
 
 struct sr_request_clock {
-    bool is_running;          /* from feature level 4 on; before, the last ids are kept, by number */
+    bool is_running;    /* from feature level 4 on; before, the last ids are kept, by number */
     uint64_t now_ms;    /* how far the clock has run */
     uint64_t latest_ms; /* the latest date of a command */
     uint32_t earlier;   /* commands in a row whose dates are much earlier */

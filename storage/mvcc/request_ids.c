@@ -21,7 +21,7 @@
 static size_t capacity_of(const struct sr_store *store)
 {
     return store->apply.requests.is_running ? store->options.timed_requests_max
-                                      : SR_DEDUP_ENTRIES_MAX;
+                                            : SR_DEDUP_ENTRIES_MAX;
 }
 
 void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
@@ -151,8 +151,8 @@ static void add_to_table(struct sr_memtable *active, struct sr_dedup_entry *item
     active->dedup_bytes += sizeof(*item) + item->size;
 }
 
-void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
-                          uint64_t digest, const struct sr_outcome *outcome, bool without_body)
+void sr_requests_add(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
+                     const struct sr_outcome *outcome, bool without_body)
 {
     struct sr_requests *requests = store->requests;
     if (outcome->body.size > SR_DEDUP_RESULT_BYTES_MAX) {
@@ -161,12 +161,12 @@ void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
     size_t size = without_body ? 0 : outcome->body.size;
     struct sr_dedup_entry *item = sr_alloc(sizeof(*item) + size);
     *item = (struct sr_dedup_entry){.number = requests->next,
-                                   .name = *name,
-                                   .digest = digest,
-                                   .error = outcome->error,
-                                   .revision = outcome->revision,
-                                   .without_body = without_body,
-                                   .size = size};
+                                    .name = *name,
+                                    .digest = digest,
+                                    .error = outcome->error,
+                                    .revision = outcome->revision,
+                                    .without_body = without_body,
+                                    .size = size};
     atomic_init(&item->references, 2);
     atomic_init(&item->durable, false);
     if (size > 0) {
@@ -177,7 +177,8 @@ void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
     add_to_table(store->active, item);
 }
 
-int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from, struct sr_err *err)
+int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from,
+                       struct sr_err *err)
 {
     struct sr_requests *requests = store->requests;
     if (requests->next == requests->first && !store->apply.requests.is_running) {
@@ -245,7 +246,7 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
         }
         bool is_first = requests->next == requests->first && !clock->is_running;
         bool in_order = (is_first || item->number == requests->next) &&
-                    !sr_request_ring_has(requests, &item->name);
+                        !sr_request_ring_has(requests, &item->name);
         if (in_order && is_first) {
             sr_request_ring_start(requests, item->number);
         }
@@ -273,8 +274,7 @@ out:
 }
 
 /* Delete the answers before number @first from LMDB, or as many of them as one call may. */
-static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first,
-                            struct sr_err *err)
+static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first, struct sr_err *err)
 {
     MDB_cursor *cursor = NULL;
     MDB_val key = {0};
@@ -300,7 +300,7 @@ static int write_clock(struct sr_store *store, MDB_txn *txn, const struct sr_req
     uint8_t packed[SR_REQUEST_CLOCK_BYTES];
     sr_request_clock_pack(clock, packed);
     return sr_meta_put_encrypted(&store->lmdb, txn, SR_REQUEST_CLOCK_NAME,
-                              (struct sr_bytes){packed, sizeof(packed)}, err);
+                                 (struct sr_bytes){packed, sizeof(packed)}, err);
 }
 
 int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entry *list,

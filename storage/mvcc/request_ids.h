@@ -48,16 +48,16 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
                     struct sr_request_name *ret, struct sr_err *err);
 
 /* Look for a remembered answer, and set error, revision and body of @ret to it. The error is
- * SR_API_RESULT_NOT_STORED when the answer was too large to keep, and SR_API_REQUEST_ID_REUSED, with
- * nothing of the answer, when its @digest was different. SR_NOT_FOUND (without @err) when
+ * SR_API_RESULT_NOT_STORED when the answer was too large to keep, and SR_API_REQUEST_ID_REUSED,
+ * with nothing of the answer, when its @digest was different. SR_NOT_FOUND (without @err) when
  * @name is not remembered. Any other status: the store has failed. */
 int sr_requests_find(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
                      struct sr_outcome *ret, struct sr_err *err);
 
 /* Remember the outcome of a command whose name is not remembered yet. The outcome is copied.
  * @without_body: the body was too large to build. */
-void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
-                          uint64_t digest, const struct sr_outcome *outcome, bool without_body);
+void sr_requests_add(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
+                     const struct sr_outcome *outcome, bool without_body);
 
 /* Remember a copy of @from under the next number, unless its name is remembered already. For
  * changes from a backup that are applied on top of a restored state. SR_CORRUPT. */

@@ -39,7 +39,7 @@ void sr_request_record_pack(const struct sr_dedup_entry *item, struct sr_buf *ou
 }
 
 int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_dedup_entry *item,
-                           struct sr_buf *ret_encrypted, struct sr_err *err)
+                              struct sr_buf *ret_encrypted, struct sr_err *err)
 {
     struct sr_buf plain = {0};
     sr_request_record_pack(item, &plain);
@@ -47,9 +47,9 @@ int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct s
     uint8_t number[SR_REQUEST_KEY_BYTES];
     sr_put_u64(number, item->number);
     sr_buf_clear(ret_encrypted);
-    int status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_REQUEST,
-                                      (struct sr_bytes){number, sizeof(number)},
-                                      (struct sr_bytes){plain.data, plain.size}, ret_encrypted, err);
+    int status =
+        sr_value_encrypt(lmdb, txn, SR_DOMAIN_REQUEST, (struct sr_bytes){number, sizeof(number)},
+                         (struct sr_bytes){plain.data, plain.size}, ret_encrypted, err);
     sr_secret_wipe(plain.data, plain.size);
     sr_buf_close(&plain);
     return status;
@@ -75,19 +75,20 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_de
     size_t size = sr_reader_left(&reader);
     struct sr_dedup_entry *item = sr_alloc(sizeof(*item) + size);
     *item = (struct sr_dedup_entry){.number = number,
-                                   .name = name,
-                                   .digest = digest,
-                                   .error = error,
-                                   .revision = revision,
-                                   .without_body = flags == FLAG_WITHOUT_BODY,
-                                   .size = size};
+                                    .name = name,
+                                    .digest = digest,
+                                    .error = error,
+                                    .revision = revision,
+                                    .without_body = flags == FLAG_WITHOUT_BODY,
+                                    .size = size};
     sr_read_copy(&reader, item->body, size);
     *ret = item;
     return SR_OK;
 }
 
 int sr_request_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
-                           const MDB_val *encrypted, struct sr_dedup_entry **ret, struct sr_err *err)
+                              const MDB_val *encrypted, struct sr_dedup_entry **ret,
+                              struct sr_err *err)
 {
     if (key->mv_size != SR_REQUEST_KEY_BYTES ||
         encrypted->mv_size < SR_ENCRYPTED_OVERHEAD_BYTES + RECORD_HEADER_BYTES) {

@@ -21,9 +21,10 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_de
                             struct sr_err *err);
 /* Replace the content of @ret_encrypted by the sealed record of @item. */
 int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_dedup_entry *item,
-                           struct sr_buf *ret_encrypted, struct sr_err *err);
+                              struct sr_buf *ret_encrypted, struct sr_err *err);
 /* Decrypt and parse a record. Release *@ret with sr_free. SR_CORRUPT, SR_FORMAT. */
 int sr_request_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
-                           const MDB_val *encrypted, struct sr_dedup_entry **ret, struct sr_err *err);
+                              const MDB_val *encrypted, struct sr_dedup_entry **ret,
+                              struct sr_err *err);
 
 #endif

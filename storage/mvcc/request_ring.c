@@ -16,7 +16,8 @@
 /* With each new name. So the former ring is gone long before the new one is full. */
 #define MIGRATIONS_PER_ADD 4
 
-_Static_assert((SR_DEDUP_TIMED_ENTRIES_MAX & (SR_DEDUP_TIMED_ENTRIES_MAX - 1)) == 0, "doubled up to it");
+_Static_assert((SR_DEDUP_TIMED_ENTRIES_MAX & (SR_DEDUP_TIMED_ENTRIES_MAX - 1)) == 0,
+               "doubled up to it");
 
 static struct sr_request_ring ring_of(size_t size)
 {
@@ -186,7 +187,8 @@ void sr_request_ring_add(struct sr_requests *requests, size_t capacity,
     if (requests->next - requests->first == requests->ring.size) {
         grow(requests);
     }
-    put(requests, requests->next++, (struct sr_request_slot){.name = *name, .unflushed = unflushed});
+    put(requests, requests->next++,
+        (struct sr_request_slot){.name = *name, .unflushed = unflushed});
     migrate_entries(requests);
     close_old_if_empty(requests);
 }

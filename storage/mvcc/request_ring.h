@@ -14,15 +14,15 @@ struct sr_request_slot {
 };
 
 struct sr_request_ring {
-    size_t size;                     /* a power of two; the table has twice as much */
+    size_t size;                   /* a power of two; the table has twice as much */
     struct sr_request_slot *slots; /* number modulo size */
-    uint32_t *table;                 /* place + 1; 0 is empty */
+    uint32_t *table;               /* place + 1; 0 is empty */
 };
 
 struct sr_requests {
     uint64_t seed[2];
-    uint64_t first;       /* oldest number that is remembered */
-    uint64_t next;        /* number of the next one; equal to first when nothing is remembered */
+    uint64_t first; /* oldest number that is remembered */
+    uint64_t next;  /* number of the next one; equal to first when nothing is remembered */
     uint64_t first_unflushed; /* places before it have no fresh answer */
     struct sr_request_ring ring;
     /* The ring before the last growth, while it has numbers. They move over, the newest first. */

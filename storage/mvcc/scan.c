@@ -135,7 +135,7 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
 }
 
 int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
-                  struct sr_version *ret_version, struct sr_err *err)
+                 struct sr_version *ret_version, struct sr_err *err)
 {
     struct sr_version version;
     struct sr_bytes key;

@@ -22,7 +22,8 @@ static int seek(struct sr_lmdb_scan *scan, MDB_val *key, MDB_val *encrypted, int
     return sr_index_lookup_seek(scan->view, scan->cursor, key, encrypted, &version, ret_status);
 }
 
-/* Authenticate the entry (@key, @encrypted) at the cursor, and make it the current place and version.
+/* Authenticate the entry (@key, @encrypted) at the cursor, and make it the current place and
+ * version.
  */
 static int load_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_val *encrypted)
 {
@@ -31,8 +32,8 @@ static int load_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_v
     if (!sr_index_page_is_intact(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
-    int status =
-        sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version, &view->err);
+    int status = sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version,
+                                      &view->err);
     if (status == SR_OK) {
         scan->position.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
         memcpy(scan->position.bytes, key->mv_data, scan->position.encrypted_name_size);
@@ -58,7 +59,7 @@ static void update_group(struct sr_lmdb_scan *scan)
 {
     if (scan->links.size > 0) {
         sr_name_group(scan->view->store->lmdb.codec,
-                     scan->links.data + scan->links.size - SR_LINK_BYTES, scan->group);
+                      scan->links.data + scan->links.size - SR_LINK_BYTES, scan->group);
     }
 }
 
@@ -95,7 +96,8 @@ static void leave_group(struct sr_lmdb_scan *scan)
 
 /* Find the first name with a visible version, starting with the entry (@key, @encrypted) at the
  * cursor. @code and @status are the results of moving the cursor there. */
-static int find_visible(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *encrypted)
+static int find_visible(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key,
+                        MDB_val *encrypted)
 {
     size_t hidden = 0;
 

@@ -14,7 +14,7 @@ struct sr_lmdb_scan {
     struct sr_view *view;
     MDB_cursor *cursor;
     int64_t revision;
-    struct sr_idx_key position;       /* of the current version */
+    struct sr_idx_key position;    /* of the current version */
     struct sr_buf links;           /* that lead to it */
     uint8_t group[SR_GROUP_BYTES]; /* of the last of these, if there is one */
     struct sr_buf name;

@@ -16,7 +16,7 @@
 #include "storage/mvcc/pages_live.h"
 #include "storage/mvcc/store_internal.h"
 
-#define STEP_NS        UINT64_C(100000000)
+#define STEP_NS               UINT64_C(100000000)
 #define FULL_SCRUB_STEP_BYTES (UINT64_C(16) << 20)
 
 struct batch {
@@ -90,7 +90,7 @@ static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, s
 
     if (status == SR_OK) {
         status = sr_idx_entry_decrypt(&batch->decryptor, batch->pages.txn, sr_lmdb_val(key),
-                                   sr_lmdb_val(value), &version, err);
+                                      sr_lmdb_val(value), &version, err);
     }
     if (status == SR_OK) {
         batch->after.balance += digest_of(batch, &version, batch->after.indexed);
@@ -174,7 +174,7 @@ static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, 
     uint64_t first = from.size == 8 ? sr_get_u64(from.data) : 0;
     if (batch->audit_checked > span->head.number) {
         (void)sr_audit_corrupt(err, span->head.number + 1,
-                             "replayed, or the head was set back: there are blocks behind it");
+                               "replayed, or the head was set back: there are blocks behind it");
         return sr_err_prefix(err, "audit log");
     }
     int status =
@@ -272,7 +272,7 @@ static void set_budget(struct batch *batch, uint64_t bytes_max, uint64_t start_n
 }
 
 int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes_max,
-                   uint64_t *ret_bytes, struct sr_err *err)
+                  uint64_t *ret_bytes, struct sr_err *err)
 {
     sr_check(scrub->key_size <= sizeof(scrub->key));
     if (scrub->table >= TABLES) {
@@ -317,7 +317,7 @@ int sr_scrub_all(struct sr_store *store, struct sr_err *err)
 }
 
 void sr_scrub_update_metrics(struct sr_store *store, const struct sr_scrub *scrub, uint64_t bytes,
-                     uint64_t completed_ms)
+                             uint64_t completed_ms)
 {
     struct sr_store_metrics *metrics = &store->metrics;
     uint64_t percent = 100;

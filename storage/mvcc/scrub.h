@@ -33,12 +33,12 @@ struct sr_scrub {
  * read. SR_AGAIN: there is more. SR_OK: the pass is complete. SR_LIMIT: nothing was done, try
  * again. With any other error the store has failed. */
 int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes_max,
-                   uint64_t *ret_bytes, struct sr_err *err);
+                  uint64_t *ret_bytes, struct sr_err *err);
 /* A whole pass, as fast as it goes, over a store that nobody writes to. Errors as above. */
 int sr_scrub_all(struct sr_store *store, struct sr_err *err);
 /* Show in the store's metrics how far @scrub is (NULL: no pass runs), that @bytes more were read,
  * and when the last pass ended (0: never). */
 void sr_scrub_update_metrics(struct sr_store *store, const struct sr_scrub *scrub, uint64_t bytes,
-                     uint64_t completed_ms);
+                             uint64_t completed_ms);
 
 #endif

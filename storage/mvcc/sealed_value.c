@@ -119,7 +119,7 @@ static int session_store(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 }
 
 int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
-                         struct sr_bytes plain, struct sr_buf *out, struct sr_err *err)
+                     struct sr_bytes plain, struct sr_buf *out, struct sr_err *err)
 {
     struct sr_session *session = &lmdb->session;
     uint64_t counter;
@@ -145,8 +145,8 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     encrypted = sr_buf_extend(out, plain.size + SR_ENCRYPTED_OVERHEAD_BYTES);
     sr_put_u32(encrypted, session->epoch | form_of(domain));
     sr_put_u64(encrypted + 4, counter);
-    status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data, plain.size,
-                     encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
+    status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data,
+                             plain.size, encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
     if (status != SR_OK) {
         out->size -= plain.size + SR_ENCRYPTED_OVERHEAD_BYTES;
     }
@@ -218,8 +218,8 @@ static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t
 }
 
 int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
-                         struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
-                         struct sr_err *err)
+                     struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
+                     struct sr_err *err)
 {
     struct sr_aead *aead = NULL;
 
@@ -233,6 +233,6 @@ int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t doma
         return status;
     }
     return sr_aead_decrypt(aead, domain, counter, aad.data, aad.size,
-                     encrypted.data + SR_ENCRYPTED_PREFIX_BYTES, encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES,
-                     out, err);
+                           encrypted.data + SR_ENCRYPTED_PREFIX_BYTES,
+                           encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES, out, err);
 }

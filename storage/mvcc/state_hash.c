@@ -59,7 +59,9 @@ void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct s
                         const struct sr_version *version)
 {
     uint8_t head[1 + 4 + 4 + 4 + 4 * 8];
-    head[0] = version->tombstone ? EVENT_DELETE : version->encrypted ? EVENT_ENCRYPTED_PUT : EVENT_PUT;
+    head[0] = version->tombstone   ? EVENT_DELETE
+              : version->encrypted ? EVENT_ENCRYPTED_PUT
+                                   : EVENT_PUT;
     sr_put_u32(head + 1, version->sub);
     sr_put_u32(head + 5, (uint32_t)key.size);
     sr_put_u32(head + 9, (uint32_t)value.size);

@@ -54,7 +54,8 @@ void sr_store_notify(struct sr_store *store)
         return;
     }
     store->notified_revision = store->apply.revision;
-    for (struct sr_store_notifier *notifier = atomic_load(&store->notifiers); notifier != NULL; notifier = notifier->next) {
+    for (struct sr_store_notifier *notifier = atomic_load(&store->notifiers); notifier != NULL;
+         notifier = notifier->next) {
         if (atomic_load(&notifier->is_armed) && atomic_exchange(&notifier->is_armed, false)) {
             sr_mailbox_post_always(notifier->mailbox, &notifier->msg);
         }
@@ -66,8 +67,7 @@ static bool at_limit(const struct sr_store *store)
     const struct sr_memtable *active = store->active;
 
     return entries_of(active) >= store->options.memtable_entries_max ||
-           bytes_of(active) + active->dedup_bytes + active->leases_bytes +
-                   active->audit_bytes >=
+           bytes_of(active) + active->dedup_bytes + active->leases_bytes + active->audit_bytes >=
                store->options.memtable_bytes_max;
 }
 

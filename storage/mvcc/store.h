@@ -209,8 +209,8 @@ struct sr_store_metrics {
     struct sr_counter leases_granted;
     struct sr_counter leases_revoked; /* by clients */
     struct sr_counter leases_expired;
-    struct sr_counter prefetch_lookups;     /* searches in LMDB that apply was spared */
-    struct sr_counter apply_skipped;     /* skipped: no command in any version */
+    struct sr_counter prefetch_lookups;         /* searches in LMDB that apply was spared */
+    struct sr_counter apply_skipped;            /* skipped: no command in any version */
     struct sr_counter subject_decrypt_failures; /* no key opens them, though nobody erased it */
     struct sr_counter flushed_entries;
     struct sr_counter scrub_bytes;

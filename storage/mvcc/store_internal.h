@@ -26,9 +26,9 @@
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/subject_file.h"
 
-struct sr_requests; /* storage/mvcc/request_ids.h */
-struct sr_leases;   /* storage/mvcc/lease_table.h */
-struct sr_idx_key;  /* storage/mvcc/record.h */
+struct sr_requests;      /* storage/mvcc/request_ids.h */
+struct sr_leases;        /* storage/mvcc/lease_table.h */
+struct sr_idx_key;       /* storage/mvcc/record.h */
 struct sr_apply_context; /* storage/state/apply.c */
 
 /* How far compaction has removed old versions from LMDB. */
@@ -57,21 +57,22 @@ struct sr_store {
     /* Apply thread. */
     struct sr_state apply; /* the state after the last command applied */
     struct sr_requests *requests;
-    struct sr_system_record *system_records[SR_SYSTEM_RECORDS]; /* after the last command applied; NULL: there is none yet */
-    struct sr_apply_context *apply_context;    /* NULL before the first entry */
-    struct sr_leases *leases;        /* has a mutex of its own */
-    struct sr_subjects *subjects;    /* likewise */
+    struct sr_system_record *system_records[SR_SYSTEM_RECORDS]; /* after the last command applied;
+                                                                   NULL: there is none yet */
+    struct sr_apply_context *apply_context;                     /* NULL before the first entry */
+    struct sr_leases *leases;                                   /* has a mutex of its own */
+    struct sr_subjects *subjects;                               /* likewise */
     struct sr_view *writer;
     struct sr_lookup *lookups; /* that were made ahead (writer.c); NULL: none ever was */
     unsigned searches;         /* keys of this batch that no memtable had */
     uint64_t frozen_index;     /* applied index of the last freeze */
-    int64_t notified_revision;     /* that the bells have told */
+    int64_t notified_revision; /* that the bells have told */
 
     /* Flush thread. */
     struct sr_compaction compaction;
     struct sr_subject_file subject_file;
     struct sr_system_record *durable_records[SR_SYSTEM_RECORDS]; /* what LMDB has */
-    size_t idx_leaves;                       /* of the index in LMDB, at the last refresh */
+    size_t idx_leaves; /* of the index in LMDB, at the last refresh */
     struct sr_decryptor decryptor;
     struct sr_buf incoming; /* progress of a snapshot import, for `meta`; empty: none runs */
 
@@ -95,8 +96,8 @@ struct sr_store {
     _Atomic(struct sr_store_notifier *) notifiers;
     atomic_bool failed;
     _Atomic uint64_t record_epochs[SR_SYSTEM_RECORDS]; /* of those that are published */
-    atomic_uint alarms;                     /* SR_ALARM_*, likewise */
-    atomic_uint last_searches;              /* of the last batch */
+    atomic_uint alarms;                                /* SR_ALARM_*, likewise */
+    atomic_uint last_searches;                         /* of the last batch */
     atomic_bool has_space;
     atomic_bool is_database_full; /* only compaction or more disk can make space */
     atomic_bool compaction_pending;
@@ -181,13 +182,15 @@ struct sr_view {
     struct sr_read_ahead idx_ahead;
     bool has_leases; /* txn sees their tables */
     bool has_audit;  /* likewise */
-    int open_status;      /* not SR_OK: opening failed, err says why, and reads return this */
+    int open_status; /* not SR_OK: opening failed, err says why, and reads return this */
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
-    struct sr_system_record *erasure; /* a reference, for hidden.h; NULL: no subject was ever hidden */
-    bool shows_hidden;       /* set for a moment by code that must reach hidden records */
-    struct sr_buf *response_subjects; /* gets the struct sr_subject of each value in an answer; may be NULL */
+    struct sr_system_record
+        *erasure;      /* a reference, for hidden.h; NULL: no subject was ever hidden */
+    bool shows_hidden; /* set for a moment by code that must reach hidden records */
+    struct sr_buf
+        *response_subjects; /* gets the struct sr_subject of each value in an answer; may be NULL */
     struct sr_err err;
 };
 
@@ -247,6 +250,6 @@ void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target);
 /* Process at most @events_max events up to @limit, which is the target or less. @compaction is
  * advanced. */
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
-                        int64_t limit, size_t events_max, struct sr_err *err);
+                       int64_t limit, size_t events_max, struct sr_err *err);
 
 #endif

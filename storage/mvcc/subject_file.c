@@ -29,7 +29,7 @@
 #define CHUNK_BYTES_MAX (SR_KEY_BYTES + SR_SUBJECT_CHUNK_ROWS * SR_SUBJECT_ROW_BYTES)
 /* Small frames waste room. The file is written anew when it takes more than this. */
 #define BYTES_PER_ROW_MAX 80
-#define SLACK_BYTES     65536
+#define SLACK_BYTES       65536
 
 /* Only a start reads the file. So that no damage waits for that, it is also written anew each day.
  */
@@ -53,8 +53,8 @@ static int open_file(const struct sr_store *store, uint64_t number, int flags, i
 }
 
 /* Seal or open, in place, the @frame that lies at the end of @file. */
-static int crypt_frame(const struct sr_store *store, const struct sr_subject_file *file, uint8_t *frame,
-                   bool encrypts, struct sr_err *err)
+static int crypt_frame(const struct sr_store *store, const struct sr_subject_file *file,
+                       uint8_t *frame, bool encrypts, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t aad[16];
@@ -69,10 +69,10 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
     sr_secret_wipe(key, sizeof(key));
     sr_put_u64(aad, file->number);
     sr_put_u64(aad + 8, file->bytes);
-    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk, size,
-                             chunk, err)
-                   : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk, size,
-                               chunk, err);
+    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
+                                        size, chunk, err)
+                      : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
+                                        size, chunk, err);
     sr_aead_free(aead);
     return status;
 }
@@ -251,7 +251,7 @@ int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjec
     sr_put_u64(packed + 16, ret->bytes);
     status = sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err);
     return status == SR_OK ? sr_meta_put_encrypted(&store->lmdb, txn, NAME,
-                                                (struct sr_bytes){packed, sizeof(packed)}, err)
+                                                   (struct sr_bytes){packed, sizeof(packed)}, err)
                            : status;
 }
 

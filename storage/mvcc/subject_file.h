@@ -25,8 +25,8 @@ struct sr_subject_file {
     struct sr_subjects_point point;
     uint64_t number;
     uint64_t bytes;
-    uint64_t started_ns; /* when it was begun, or read */
-    bool old_files_removed;     /* earlier files are gone */
+    uint64_t started_ns;    /* when it was begun, or read */
+    bool old_files_removed; /* earlier files are gone */
 };
 
 /* Any thread: what @txn says of the file. Without subjects, @ret stays unchanged. */

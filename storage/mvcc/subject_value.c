@@ -25,10 +25,10 @@ struct sr_subject_cipher *sr_view_cipher(struct sr_view *view)
 }
 
 int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
-                   struct sr_err *err)
+                    struct sr_err *err)
 {
     int status = sr_subject_decrypt(sr_view_cipher(view), key,
-                                 (struct sr_bytes){value->data, value->size}, value->data, err);
+                                    (struct sr_bytes){value->data, value->size}, value->data, err);
     value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
     if (status != SR_KEY) {
         return status;
@@ -44,8 +44,9 @@ int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct 
     return status == SR_OK && version->encrypted ? sr_view_decrypt(view, key, value, err) : status;
 }
 
-int sr_view_response_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
-                       struct sr_buf *value, struct sr_err *err)
+int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
+                           const struct sr_version *version, struct sr_buf *value,
+                           struct sr_err *err)
 {
     struct sr_buf *subjects = view->response_subjects;
     if (subjects == NULL) {
@@ -58,8 +59,9 @@ int sr_view_response_value(struct sr_view *view, struct sr_bytes key, const stru
     struct sr_subject subject =
         sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value->data, value->size});
     status = sr_view_decrypt(view, key, value, err);
-    if (status == SR_OK && (subjects->size == 0 || memcmp(subjects->data + subjects->size - sizeof(subject),
-                                                       &subject, sizeof(subject)) != 0)) {
+    if (status == SR_OK &&
+        (subjects->size == 0 || memcmp(subjects->data + subjects->size - sizeof(subject), &subject,
+                                       sizeof(subject)) != 0)) {
         sr_buf_append(subjects, &subject, sizeof(subject));
     }
     return status;

@@ -19,13 +19,14 @@ struct sr_subject_cipher *sr_view_cipher(struct sr_view *view);
  * erased. SR_KEY: nothing opens it. Only a faulty member writes such a value, so it does not fail
  * the store, and apply takes it for an erased one. After both, @value is empty. */
 int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
-                   struct sr_err *err);
+                    struct sr_err *err);
 /* Read the value of @version into the empty @value, and open it if it is sealed. */
 int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                         struct sr_buf *value, struct sr_err *err);
 /* The same for a sealed value that goes into an answer: the view notes whose it is. */
-int sr_view_response_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
-                       struct sr_buf *value, struct sr_err *err);
+int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
+                           const struct sr_version *version, struct sr_buf *value,
+                           struct sr_err *err);
 /* SR_NOT_FOUND, without @err: @version, which was live at @revision, has been erased since. Its
  * value is read, and spent from @work, only if its subject was ever erased. */
 int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,

@@ -117,7 +117,8 @@ static void acquire_tables(struct sr_view *view, bool writer)
     }
     view->state = store->published;
     struct sr_system_record *erasure = store->published_records[SR_SYSTEM_ERASURE];
-    view->erasure = erasure != NULL && erasure->hidden != NULL ? sr_system_record_ref(erasure) : NULL;
+    view->erasure =
+        erasure != NULL && erasure->hidden != NULL ? sr_system_record_ref(erasure) : NULL;
     pthread_mutex_unlock(&store->mutex);
     view->visible = view->state.revision;
     if (writer) {

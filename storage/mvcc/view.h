@@ -77,7 +77,7 @@ void sr_txn_cost_free(struct sr_txn_cost *cost); /* NULL is fine */
 /* As sr_range_step. SR_API_TXN_TOO_LONG: it would look at more than SR_TXN_COST_MAX names.
  * SR_REJECTED: it exceeds SR_BUDGET_WRITE_KEYS, and @err has the text for the client. */
 int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work_max,
-                       enum sr_api_error *ret_error, struct sr_err *err);
+                     enum sr_api_error *ret_error, struct sr_err *err);
 /* Whether @request looks at more than single keys. Only then it needs weighing. */
 bool sr_txn_has_intervals(const Etcdserverpb__TxnRequest *request);
 

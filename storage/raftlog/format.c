@@ -10,13 +10,13 @@
 #include "storage/keys/padding.h"
 #include "storage/raftlog/internal.h"
 
-#define VERSION         1
-#define KEY_CHECK_BYTES 8
-#define SALT_AT         (SR_RAFTLOG_PREAMBLE_BYTES - SR_SALT_BYTES)
-#define MAC_AT          (SR_RAFTLOG_FRAME_HEADER - SR_AEAD_TAG_BYTES)
-#define POSITION_BYTES     16
-#define END_MARKER        UINT32_C(0x53524e44)
-#define END_MARKER_BYTES  4
+#define VERSION          1
+#define KEY_CHECK_BYTES  8
+#define SALT_AT          (SR_RAFTLOG_PREAMBLE_BYTES - SR_SALT_BYTES)
+#define MAC_AT           (SR_RAFTLOG_FRAME_HEADER - SR_AEAD_TAG_BYTES)
+#define POSITION_BYTES   16
+#define END_MARKER       UINT32_C(0x53524e44)
+#define END_MARKER_BYTES 4
 
 /* ---- Preambles ---- */
 
@@ -36,11 +36,11 @@ static int key_check(const struct sr_raftlog_identity *identity, uint32_t data_k
 }
 
 static int epoch_aead(const struct sr_raftlog_identity *identity, uint32_t data_key_id,
-                        const uint8_t *salt, struct sr_aead **ret, struct sr_err *err)
+                      const uint8_t *salt, struct sr_aead **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
-    int status = sr_keyring_derive(identity->keyring, data_key_id, "strongroom log", salt, SR_SALT_BYTES,
-                                   key, err);
+    int status = sr_keyring_derive(identity->keyring, data_key_id, "strongroom log", salt,
+                                   SR_SALT_BYTES, key, err);
     if (status == SR_OK) {
         *ret = sr_aead_new(key);
     }
@@ -98,7 +98,8 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
     }
     int status = key_check(identity, data_key_id, check, err);
     if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, SR_KEY, "sealed under data key %u, which the keyring lacks", data_key_id);
+        return sr_err_set(err, SR_KEY, "sealed under data key %u, which the keyring lacks",
+                          data_key_id);
     }
     if (status != SR_OK) {
         return status;
@@ -115,8 +116,8 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
 #define SEGMENT_TAG_AT (SR_RAFTLOG_SECTOR - SR_AEAD_TAG_BYTES)
 
 int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
-                                   struct sr_aead *aead, uint8_t out[SR_RAFTLOG_SECTOR],
-                                   struct sr_err *err)
+                                      struct sr_aead *aead, uint8_t out[SR_RAFTLOG_SECTOR],
+                                      struct sr_err *err)
 {
     uint8_t *at = out + SR_RAFTLOG_PREAMBLE_BYTES;
     memset(out, 0, SR_RAFTLOG_SECTOR);
@@ -129,15 +130,15 @@ int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
     uint64_t counter = sr_aead_next_counter(aead);
     sr_check(counter == 0); /* opening relies on it */
     int status = sr_aead_encrypt(aead, SR_DOMAIN_FRAME, counter, out, SEGMENT_TAG_AT, "", 0,
-                         out + SEGMENT_TAG_AT, err);
+                                 out + SEGMENT_TAG_AT, err);
     memcpy(header->tag, out + SEGMENT_TAG_AT, SR_AEAD_TAG_BYTES);
     return status;
 }
 
 int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity,
-                                   const uint8_t in[SR_RAFTLOG_SECTOR],
-                                   struct sr_raftlog_segment_header *ret,
-                                   struct sr_aead **ret_aead, struct sr_err *err)
+                                      const uint8_t in[SR_RAFTLOG_SECTOR],
+                                      struct sr_raftlog_segment_header *ret,
+                                      struct sr_aead **ret_aead, struct sr_err *err)
 {
     const uint8_t *at = in + SR_RAFTLOG_PREAMBLE_BYTES;
     struct sr_aead *aead = NULL;
@@ -145,8 +146,8 @@ int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity
 
     int status = sr_raftlog_epoch_open(identity, SR_RAFTLOG_MAGIC_SEGMENT, in, &aead, err);
     if (status == SR_OK) {
-        status = sr_aead_decrypt(aead, SR_DOMAIN_FRAME, 0, in, SEGMENT_TAG_AT, in + SEGMENT_TAG_AT, 0,
-                           &none, err);
+        status = sr_aead_decrypt(aead, SR_DOMAIN_FRAME, 0, in, SEGMENT_TAG_AT, in + SEGMENT_TAG_AT,
+                                 0, &none, err);
     }
     if (status != SR_OK) {
         sr_aead_free(aead);
@@ -189,8 +190,8 @@ static size_t frame_aad(const uint8_t *header, size_t size, struct sr_raftlog_fr
 }
 
 int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
-                          struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
-                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
+                             struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
+                             uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
 {
     uint8_t aad[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES];
     size_t total = sr_raftlog_frame_bytes(frame->body);
@@ -221,8 +222,8 @@ int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
         return status;
     }
     size = frame_aad(out, SR_RAFTLOG_FRAME_HEADER, position, aad);
-    status =
-        sr_aead_encrypt(aead, SR_DOMAIN_FRAME, body_counter, aad, size, ciphertext, frame->body, ciphertext, err);
+    status = sr_aead_encrypt(aead, SR_DOMAIN_FRAME, body_counter, aad, size, ciphertext,
+                             frame->body, ciphertext, err);
     if (status != SR_OK) {
         return status;
     }
@@ -234,8 +235,8 @@ int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
 }
 
 int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
-                                 const uint8_t *in, struct sr_raftlog_frame *ret,
-                                 struct sr_err *err)
+                                    const uint8_t *in, struct sr_raftlog_frame *ret,
+                                    struct sr_err *err)
 {
     uint8_t aad[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES];
     uint8_t none;
@@ -245,7 +246,8 @@ int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_fram
         return sr_err_set(err, SR_CORRUPT, "no frame begins here");
     }
     size_t size = frame_aad(in, MAC_AT, position, aad);
-    int status = sr_aead_decrypt(aead, SR_DOMAIN_FRAME, counter, aad, size, in + MAC_AT, 0, &none, err);
+    int status =
+        sr_aead_decrypt(aead, SR_DOMAIN_FRAME, counter, aad, size, in + MAC_AT, 0, &none, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "frame header");
         return status;
@@ -264,8 +266,8 @@ int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_fram
 }
 
 int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
-                          const struct sr_raftlog_frame *frame, uint8_t *bytes,
-                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
+                             const struct sr_raftlog_frame *frame, uint8_t *bytes,
+                             uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
 {
     uint8_t aad[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES];
     uint8_t *ciphertext = bytes + SR_RAFTLOG_FRAME_HEADER;
@@ -278,8 +280,8 @@ int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
     }
     memcpy(ret_tag, ciphertext + frame->body, SR_AEAD_TAG_BYTES);
     size_t size = frame_aad(bytes, SR_RAFTLOG_FRAME_HEADER, position, aad);
-    return sr_aead_decrypt(aead, SR_DOMAIN_FRAME, frame->counter + 1, aad, size, ciphertext, frame->body,
-                     ciphertext, err);
+    return sr_aead_decrypt(aead, SR_DOMAIN_FRAME, frame->counter + 1, aad, size, ciphertext,
+                           frame->body, ciphertext, err);
 }
 
 struct sr_raftlog_entry sr_raftlog_entry_read(struct sr_reader *reader)

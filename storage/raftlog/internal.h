@@ -77,12 +77,12 @@ struct sr_raftlog_segment_header {
 };
 
 int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
-                                   struct sr_aead *aead, uint8_t out[SR_RAFTLOG_SECTOR],
-                                   struct sr_err *err);
+                                      struct sr_aead *aead, uint8_t out[SR_RAFTLOG_SECTOR],
+                                      struct sr_err *err);
 int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity,
-                                   const uint8_t in[SR_RAFTLOG_SECTOR],
-                                   struct sr_raftlog_segment_header *ret,
-                                   struct sr_aead **ret_aead, struct sr_err *err);
+                                      const uint8_t in[SR_RAFTLOG_SECTOR],
+                                      struct sr_raftlog_segment_header *ret,
+                                      struct sr_aead **ret_aead, struct sr_err *err);
 
 struct sr_raftlog_frame {
     uint32_t body;  /* bytes */
@@ -106,17 +106,17 @@ size_t sr_raftlog_body_bytes(size_t entries);
 /* Pad @entries to frame->body bytes and encrypt them to @out, which takes sr_raftlog_frame_bytes.
  * Uses two counter values. @ret_tag gets the new chain value. */
 int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
-                          struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
-                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
+                             struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
+                             uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
 /* Check only the header, which is in the first sector of a frame. */
 int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
-                                 const uint8_t *in, struct sr_raftlog_frame *ret,
-                                 struct sr_err *err);
+                                    const uint8_t *in, struct sr_raftlog_frame *ret,
+                                    struct sr_err *err);
 /* Check and decrypt the rest of a frame in place. The body then starts at
  * SR_RAFTLOG_FRAME_HEADER. */
 int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
-                          const struct sr_raftlog_frame *frame, uint8_t *bytes,
-                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
+                             const struct sr_raftlog_frame *frame, uint8_t *bytes,
+                             uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
 /* Read the next entry of a body. At the end of the body it marks the reader as failed. */
 struct sr_raftlog_entry sr_raftlog_entry_read(struct sr_reader *reader);
 
@@ -255,7 +255,8 @@ struct sr_raftlog {
     atomic_uint_fast64_t cut_number;      /* this segment is to end early */
     uint64_t prepared_size;
     int prepared_fd;
-    atomic_bool is_prepare_throttled; /* nobody waits for the segment, or for the thread that makes it */
+    atomic_bool
+        is_prepare_throttled; /* nobody waits for the segment, or for the thread that makes it */
 
     pthread_mutex_t release_mutex;
     pthread_mutex_t metadata_mutex;

@@ -25,14 +25,13 @@ static int pack(struct sr_raftlog *log, const void *data, size_t size, struct sr
 {
     struct sr_aead *aead = NULL;
     uint8_t *file = sr_buf_extend(ret_file, HEADER_BYTES + size + SR_AEAD_TAG_BYTES);
-    int status =
-        sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file, &aead, err);
+    int status = sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file, &aead, err);
     if (status != SR_OK) {
         return status;
     }
     sr_put_u64(file + SR_RAFTLOG_PREAMBLE_BYTES, size);
-    status = sr_aead_encrypt(aead, SR_DOMAIN_MANIFEST, sr_aead_next_counter(aead), file, HEADER_BYTES, data,
-                     size, file + HEADER_BYTES, err);
+    status = sr_aead_encrypt(aead, SR_DOMAIN_MANIFEST, sr_aead_next_counter(aead), file,
+                             HEADER_BYTES, data, size, file + HEADER_BYTES, err);
     sr_aead_free(aead);
     return status;
 }
@@ -131,7 +130,7 @@ int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, str
         goto out;
     }
     status = sr_aead_decrypt(aead, SR_DOMAIN_MANIFEST, 0, file.data, HEADER_BYTES,
-                       file.data + HEADER_BYTES, size, file.data + HEADER_BYTES, err);
+                             file.data + HEADER_BYTES, size, file.data + HEADER_BYTES, err);
     if (status != SR_OK) {
         sr_err_prefix(err, NAME);
         goto out;

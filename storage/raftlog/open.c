@@ -80,7 +80,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
 
 /* Files that the vote file does not know. */
 static int check_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
-                           struct sr_err *err)
+                                  struct sr_err *err)
 {
     for (size_t i = 0; i < listing->count; i++) {
         uint64_t number = listing->numbers[i];
@@ -127,7 +127,7 @@ static int check_all(struct sr_raftlog *log, const struct sr_raftlog_listing *li
 /* ---- Beginning ---- */
 
 static int delete_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
-                            struct sr_err *err)
+                                   struct sr_err *err)
 {
     int status = SR_OK;
     if (listing->temporary) {

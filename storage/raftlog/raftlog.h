@@ -115,9 +115,9 @@ int sr_raftlog_sync(struct sr_raftlog *log, struct sr_err *err);
  * then need not wait for it. Does nothing when a segment is ready. Meant for another thread than
  * the one that syncs. SR_NO_SPACE is harmless, SR_IO is not. */
 int sr_raftlog_prepare(struct sr_raftlog *log, struct sr_err *err);
-/* Without @urgent, sr_raftlog_prepare pauses now and then, so that syncs get their turn at the disk:
- * only the thread that syncs may say so. Any thread may ask for hurry, and a sync that needs the
- * segment does. */
+/* Without @urgent, sr_raftlog_prepare pauses now and then, so that syncs get their turn at the
+ * disk: only the thread that syncs may say so. Any thread may ask for hurry, and a sync that needs
+ * the segment does. */
 void sr_raftlog_set_urgent(struct sr_raftlog *log, bool urgent);
 /* Whether it is time to call sr_raftlog_prepare: the current segment is half full, and no next one
  * is ready. For the thread that syncs. */

@@ -102,7 +102,8 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
     uint8_t *bytes = sr_buf_extend(&reader->bytes, SR_RAFTLOG_SECTOR);
     int status = read_exactly(reader->fd, bytes, SR_RAFTLOG_SECTOR, offset, err);
     if (status == SR_OK) {
-        status = sr_raftlog_frame_header_decrypt(reader->aead, position, bytes, &reader->frame, err);
+        status =
+            sr_raftlog_frame_header_decrypt(reader->aead, position, bytes, &reader->frame, err);
     }
     if (status != SR_OK) {
         return status;
@@ -114,8 +115,8 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
                               offset + SR_RAFTLOG_SECTOR, err);
     }
     if (status == SR_OK) {
-        status = sr_raftlog_frame_decrypt(reader->aead, position, &reader->frame, reader->bytes.data,
-                                       tag, err);
+        status = sr_raftlog_frame_decrypt(reader->aead, position, &reader->frame,
+                                          reader->bytes.data, tag, err);
     }
     if (status == SR_OK) {
         reader->offset = offset;
@@ -127,7 +128,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
 
 /* Copy entry @index out of the frame in memory. */
 static int copy_entry(struct sr_raftlog_reader *cached, uint64_t index, struct sr_buf *scratch,
-                struct sr_raftlog_entry *ret, struct sr_err *err)
+                      struct sr_raftlog_entry *ret, struct sr_err *err)
 {
     struct sr_reader reader =
         sr_reader_of(cached->bytes.data + SR_RAFTLOG_FRAME_HEADER, cached->frame.body);

@@ -80,7 +80,8 @@ static void unload(struct scan *scan)
     sr_free(scan->bytes);
 }
 
-static int decrypt_header(struct scan *scan, struct sr_raftlog_segment_header *ret, struct sr_err *err)
+static int decrypt_header(struct scan *scan, struct sr_raftlog_segment_header *ret,
+                          struct sr_err *err)
 {
     if (scan->size < SR_RAFTLOG_SECTOR) {
         return sr_err_set(err, SR_CORRUPT, "cut to %llu bytes", (unsigned long long)scan->size);
@@ -123,8 +124,8 @@ static bool header_never_written(const struct scan *scan, uint64_t offset)
     for (uint64_t at = offset + SR_RAFTLOG_SECTOR; at + SR_RAFTLOG_SECTOR <= scan->size;
          at += SR_RAFTLOG_SECTOR) {
         if (sr_get_u32(scan->bytes + at) == SR_RAFTLOG_FRAME_MAGIC &&
-            sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, at), scan->bytes + at, &frame,
-                                         NULL) == SR_OK) {
+            sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, at), scan->bytes + at,
+                                            &frame, NULL) == SR_OK) {
             return false;
         }
     }
@@ -231,8 +232,8 @@ static int scan_frame(struct scan *scan, struct sr_raftlog_scan *found, bool new
         *ret_more = false;
         return SR_OK;
     }
-    int status =
-        sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, found->end), sector, &frame, err);
+    int status = sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, found->end), sector,
+                                                 &frame, err);
     if (status != SR_OK) {
         return status;
     }

@@ -17,15 +17,15 @@
 #include "base/file.h"
 #include "storage/raftlog/internal.h"
 
-#define NAME         "vote"
-#define FILE_BYTES   ((size_t)2 * SR_RAFTLOG_SECTOR)
-#define HEADER_BYTES  (SR_RAFTLOG_PREAMBLE_BYTES + 16)
+#define NAME            "vote"
+#define FILE_BYTES      ((size_t)2 * SR_RAFTLOG_SECTOR)
+#define HEADER_BYTES    (SR_RAFTLOG_PREAMBLE_BYTES + 16)
 #define ENCRYPTED_BYTES 56
-#define SLOT_BYTES   (HEADER_BYTES + ENCRYPTED_BYTES + SR_AEAD_TAG_BYTES)
+#define SLOT_BYTES      (HEADER_BYTES + ENCRYPTED_BYTES + SR_AEAD_TAG_BYTES)
 
 /* Read one slot. Its sequence is 0 if it was never written. */
 static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_raftlog_vote *ret,
-                     struct sr_err *err)
+                        struct sr_err *err)
 {
     struct sr_aead *aead = NULL;
     uint8_t plain[ENCRYPTED_BYTES];
@@ -39,7 +39,7 @@ static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_r
         return status;
     }
     status = sr_aead_decrypt(aead, SR_DOMAIN_VOTE, sr_get_u64(slot + SR_RAFTLOG_PREAMBLE_BYTES + 8),
-                       slot, HEADER_BYTES, slot + HEADER_BYTES, ENCRYPTED_BYTES, plain, err);
+                             slot, HEADER_BYTES, slot + HEADER_BYTES, ENCRYPTED_BYTES, plain, err);
     sr_aead_free(aead);
     if (status != SR_OK) {
         return status;
@@ -191,7 +191,7 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     sr_put_u64(plain + 40, log->vote.finding.position.term);
     sr_put_u64(plain + 48, log->vote.finding.position.index);
     int status = sr_aead_encrypt(log->vote_aead, SR_DOMAIN_VOTE, counter, slot, HEADER_BYTES, plain,
-                         ENCRYPTED_BYTES, slot + HEADER_BYTES, err);
+                                 ENCRYPTED_BYTES, slot + HEADER_BYTES, err);
     if (status != SR_OK) {
         return status;
     }
@@ -211,8 +211,7 @@ int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err)
 {
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
     struct sr_aead *aead = NULL;
-    int status =
-        sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, preamble, &aead, err);
+    int status = sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, preamble, &aead, err);
     if (status != SR_OK) {
         return status;
     }

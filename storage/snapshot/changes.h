@@ -44,19 +44,23 @@ struct sr_incremental_bounds {
 };
 
 /* Begin to read what @store has flushed within @bounds. @markers and @time_ms are as in struct
- * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed. SR_REJECTED:
- * compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT: there are too
- * many readers or views. Any other status: the store failed. */
+ * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed.
+ * SR_REJECTED: compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT:
+ * there are too many readers or views. Any other status: the store failed. */
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
-                           const struct sr_time_marker *markers, size_t marker_count, uint64_t time_ms,
-                           struct sr_incremental_reader **ret, struct sr_err *err);
-void sr_incremental_reader_info(const struct sr_incremental_reader *reader, struct sr_incremental_info *ret);
+                               const struct sr_time_marker *markers, size_t marker_count,
+                               uint64_t time_ms, struct sr_incremental_reader **ret,
+                               struct sr_err *err);
+void sr_incremental_reader_info(const struct sr_incremental_reader *reader,
+                                struct sr_incremental_info *ret);
 /* Name @cluster_id in the header instead of the store's own cluster. Call it before the first
  * chunk. */
-void sr_incremental_reader_set_cluster_id(struct sr_incremental_reader *reader, uint64_t cluster_id);
+void sr_incremental_reader_set_cluster_id(struct sr_incremental_reader *reader,
+                                          uint64_t cluster_id);
 /* Works as sr_snapshot_reader_next. */
 int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,
-                           struct sr_err *err);
-void sr_incremental_reader_close(struct sr_incremental_reader *reader); /* before the store; NULL is fine */
+                               struct sr_err *err);
+void sr_incremental_reader_close(
+    struct sr_incremental_reader *reader); /* before the store; NULL is fine */
 
 #endif

@@ -7,7 +7,8 @@
 
 #define MAGIC       "SRCHANGE"
 #define MAGIC_BYTES 8
-#define FLAGS_KNOWN (SR_INCREMENTAL_FLAG_SINCE | SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_AUDIT)
+#define FLAGS_KNOWN                                                                                \
+    (SR_INCREMENTAL_FLAG_SINCE | SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_AUDIT)
 
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
 {
@@ -37,7 +38,8 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
 }
 
 /* Magic, format and flags. */
-static int check_start(struct sr_reader *reader, struct sr_incremental_header *ret, struct sr_err *err)
+static int check_start(struct sr_reader *reader, struct sr_incremental_header *ret,
+                       struct sr_err *err)
 {
     uint8_t kind = sr_read_u8(reader);
     struct sr_bytes magic = sr_read_bytes(reader, MAGIC_BYTES);
@@ -61,7 +63,7 @@ static int check_start(struct sr_reader *reader, struct sr_incremental_header *r
 }
 
 int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
-                             struct sr_err *err)
+                                 struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
     struct sr_incremental_header header = {0};

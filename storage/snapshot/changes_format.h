@@ -50,7 +50,7 @@ struct sr_incremental_header {
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);
 /* @chunk is the whole chunk. SR_CORRUPT, SR_FORMAT. */
 int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
-                             struct sr_err *err);
+                                 struct sr_err *err);
 
 void sr_time_marker_pack(const struct sr_time_marker *marker, struct sr_buf *out);
 int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, struct sr_err *err);

@@ -165,7 +165,8 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
 }
 
 /* Decide what the next chunk is. */
-static void advance_step(struct sr_incremental_reader *reader, const struct sr_snapshot_position *position)
+static void advance_step(struct sr_incremental_reader *reader,
+                         const struct sr_snapshot_position *position)
 {
     switch (reader->step) {
     case STEP_HEADER:
@@ -212,7 +213,8 @@ static int fill_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_p
 }
 
 /* If the disk or the authentication fails, the whole store has failed. */
-static int report_failure(struct sr_incremental_reader *reader, struct sr_err *local, struct sr_err *err)
+static int report_failure(struct sr_incremental_reader *reader, struct sr_err *local,
+                          struct sr_err *err)
 {
     if (err != NULL) {
         *err = *local;
@@ -221,7 +223,7 @@ static int report_failure(struct sr_incremental_reader *reader, struct sr_err *l
 }
 
 int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,
-                           struct sr_err *err)
+                               struct sr_err *err)
 {
     struct sr_snapshot_position after = reader->position;
     struct sr_err local = {0};

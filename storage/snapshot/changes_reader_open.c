@@ -26,7 +26,8 @@ static bool is_complete_after(const struct sr_compaction *compaction, int64_t si
 }
 
 /* What is pruned cannot be had. A restore then says that entries are missing. */
-static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view, struct sr_err *err)
+static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view,
+                      struct sr_err *err)
 {
     const struct sr_audit_span *log = &reader->audit_log;
     int status = sr_audit_span_load(&view->decryptor, view->txn, &reader->audit_log, err);
@@ -38,9 +39,10 @@ static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view
     reader->info.audit = (struct sr_audit_span){cursor.at, log->head};
     reader->audit_after = cursor.at.number;
     sr_audit_cursor_close(&cursor);
-    return status == SR_OK ? sr_system_record_read(&sr_system_record_types[SR_SYSTEM_AUDIT], &view->decryptor, view->txn,
-                                          &reader->audit_record, NULL, err)
-                           : status;
+    return status == SR_OK
+               ? sr_system_record_read(&sr_system_record_types[SR_SYSTEM_AUDIT], &view->decryptor,
+                                       view->txn, &reader->audit_record, NULL, err)
+               : status;
 }
 
 static int load_state(struct sr_incremental_reader *reader, struct sr_view *view, int64_t until_max,
@@ -87,8 +89,8 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
 
 /* Keep the marks within the range and add one for its end. The store had reached the end by now, or
  * by the first mark at or after it. */
-static void select_markers(struct sr_incremental_reader *reader, const struct sr_time_marker *markers,
-                       size_t count, uint64_t time_ms)
+static void select_markers(struct sr_incremental_reader *reader,
+                           const struct sr_time_marker *markers, size_t count, uint64_t time_ms)
 {
     struct sr_time_marker last = {.revision = reader->info.since};
 
@@ -120,8 +122,9 @@ static bool has_feature_level(struct sr_store *store, unsigned level)
 }
 
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
-                           const struct sr_time_marker *markers, size_t marker_count, uint64_t time_ms,
-                           struct sr_incremental_reader **ret, struct sr_err *err)
+                               const struct sr_time_marker *markers, size_t marker_count,
+                               uint64_t time_ms, struct sr_incremental_reader **ret,
+                               struct sr_err *err)
 {
     struct sr_incremental_reader *reader = sr_zalloc(sizeof(*reader));
     struct sr_incremental_info *info = &reader->info;
@@ -181,7 +184,8 @@ void sr_incremental_reader_set_cluster_id(struct sr_incremental_reader *reader, 
     reader->cluster_id = cluster_id;
 }
 
-void sr_incremental_reader_info(const struct sr_incremental_reader *reader, struct sr_incremental_info *ret)
+void sr_incremental_reader_info(const struct sr_incremental_reader *reader,
+                                struct sr_incremental_info *ret)
 {
     *ret = reader->info;
 }

@@ -37,7 +37,9 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
     flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
     flags |= header->state.subjects.epoch > 0 ? SR_SNAPSHOT_FLAG_SUBJECTS : 0;
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
-        flags |= header->system_records[id].packed.size > 0 ? sr_system_record_types[id].snapshot_flag : 0;
+        flags |= header->system_records[id].packed.size > 0
+                     ? sr_system_record_types[id].snapshot_flag
+                     : 0;
     }
     return flags;
 }
@@ -60,14 +62,16 @@ static void pack_system_records(const struct sr_snapshot_header *header, struct 
         if (record->packed.size == 0 && sr_system_record_types[id].snapshot_flag != 0) {
             continue;
         }
-        sr_check(record->packed.size == 0 || record->secret.size == sr_system_record_types[id].secret_bytes);
+        sr_check(record->packed.size == 0 ||
+                 record->secret.size == sr_system_record_types[id].secret_bytes);
         sr_buf_append_u32(out, (uint32_t)record->packed.size);
         sr_buf_append(out, record->packed.data, record->packed.size);
         sr_buf_append(out, record->secret.data, record->secret.size);
     }
 }
 
-static void read_system_records(struct sr_reader *reader, uint32_t flags, struct sr_snapshot_header *ret)
+static void read_system_records(struct sr_reader *reader, uint32_t flags,
+                                struct sr_snapshot_header *ret)
 {
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         const struct sr_system_record_type *type = &sr_system_record_types[id];

@@ -18,7 +18,7 @@
 struct sr_snapshot_new_cluster {
     uint64_t from_cluster_id;
     struct sr_bytes configuration; /* of the new cluster, as libraft packs it; borrowed */
-    struct sr_bytes membership;        /* its packed cluster record; empty: the leader makes it */
+    struct sr_bytes membership;    /* its packed cluster record; empty: the leader makes it */
 };
 
 /* Works as sr_snapshot_writer_open, but the directory must be empty. @new_cluster must outlive the

@@ -190,8 +190,8 @@ static int fill_subjects(struct sr_snapshot_reader *reader, uint64_t chunk, stru
         return SR_NOT_FOUND;
     }
     sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
-    return sr_subjects_pack(reader->store->subjects, point, (uint32_t)fragment * SR_SUBJECT_CHUNK_ROWS,
-                            &reader->chunk, err);
+    return sr_subjects_pack(reader->store->subjects, point,
+                            (uint32_t)fragment * SR_SUBJECT_CHUNK_ROWS, &reader->chunk, err);
 }
 
 static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
@@ -232,7 +232,8 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
 }
 
 /* If the disk or the authentication fails, the whole store has failed. */
-static int report_failure(struct sr_snapshot_reader *reader, struct sr_err *local, struct sr_err *err)
+static int report_failure(struct sr_snapshot_reader *reader, struct sr_err *local,
+                          struct sr_err *err)
 {
     if (err != NULL) {
         *err = *local;

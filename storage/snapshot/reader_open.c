@@ -19,14 +19,14 @@ struct system_records {
 };
 
 static int read_system_records(const struct sr_snapshot_reader *reader, struct sr_view *view,
-                      struct system_records *ret, struct sr_err *err)
+                               struct system_records *ret, struct sr_err *err)
 {
     int status = SR_OK;
     for (size_t id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
         const struct sr_system_record_type *type = &sr_system_record_types[id];
         if (!reader->is_backup || !type->is_cluster_local) {
             status = sr_system_record_read(type, &view->decryptor, view->txn, &ret->packed[id],
-                                  &ret->secret[id], err);
+                                           &ret->secret[id], err);
         }
     }
     return status;
@@ -46,7 +46,7 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
     int status = read_system_records(reader, view, &system_records, err);
     if (status == SR_OK) {
         status = sr_snapshot_requests_retained(reader->store, view, &reader->state.requests,
-                                           &reader->request_first, &reader->request_count, err);
+                                               &reader->request_first, &reader->request_count, err);
     }
     if (status == SR_OK) {
         status = sr_snapshot_leases_read(view, reader->state.leases_granted, &reader->leases, err);
@@ -59,9 +59,9 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
                                             .lease_count =
                                                 reader->leases.size / sizeof(struct sr_lease)};
         for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
-            header.system_records[id] =
-                (struct sr_snapshot_system_record){{system_records.packed[id].data, system_records.packed[id].size},
-                                          {system_records.secret[id].data, system_records.secret[id].size}};
+            header.system_records[id] = (struct sr_snapshot_system_record){
+                {system_records.packed[id].data, system_records.packed[id].size},
+                {system_records.secret[id].data, system_records.secret[id].size}};
         }
         sr_snapshot_header_pack(&header, &reader->header);
         status = sr_snapshot_id((struct sr_bytes){reader->header.data, reader->header.size},
@@ -133,7 +133,7 @@ int sr_snapshot_reader_open(struct sr_store *store, struct sr_snapshot_reader **
 }
 
 int sr_snapshot_reader_open_backup(struct sr_store *store, uint64_t cluster_id,
-                                 struct sr_snapshot_reader **ret, struct sr_err *err)
+                                   struct sr_snapshot_reader **ret, struct sr_err *err)
 {
     return reader_open(store, cluster_id, true, ret, err);
 }

@@ -28,7 +28,8 @@ static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *numb
         if (status != 0) {
             return sr_lmdb_failed(status, "read a remembered request", err);
         }
-        status = sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
+        status =
+            sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
         if (status != SR_OK) {
             return status;
         }
@@ -67,7 +68,8 @@ static int find_requests(struct sr_view *view, MDB_cursor *cursor, int64_t first
 
     *ret_first = *ret_end = 0;
     for (; code == 0; code = mdb_cursor_get(cursor, &key, &encrypted, MDB_PREV)) {
-        status = sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
+        status =
+            sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
         if (status != SR_OK) {
             return status;
         }
@@ -133,8 +135,8 @@ static int read_ends(struct sr_store *store, struct sr_view *view, uint64_t *ret
 }
 
 int sr_snapshot_requests_retained(struct sr_store *store, struct sr_view *view,
-                              const struct sr_request_clock *clock, uint64_t *ret_first,
-                              uint64_t *ret_count, struct sr_err *err)
+                                  const struct sr_request_clock *clock, uint64_t *ret_first,
+                                  uint64_t *ret_count, struct sr_err *err)
 {
     uint64_t first = 0;
     uint64_t last = 0;

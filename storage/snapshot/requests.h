@@ -21,7 +21,7 @@ int sr_snapshot_requests_find(struct sr_store *store, struct sr_view *view, int6
 /* Find the requests that are remembered now: the last ones in the table, as far as @clock has not
  * forgotten them. SR_CORRUPT. */
 int sr_snapshot_requests_retained(struct sr_store *store, struct sr_view *view,
-                              const struct sr_request_clock *clock, uint64_t *ret_first,
-                              uint64_t *ret_count, struct sr_err *err);
+                                  const struct sr_request_clock *clock, uint64_t *ret_first,
+                                  uint64_t *ret_count, struct sr_err *err);
 
 #endif

@@ -88,7 +88,7 @@ int sr_snapshot_reader_open(struct sr_store *store, struct sr_snapshot_reader **
 /* The same for a backup that leaves the cluster: without the backup catalogue, its secret and the
  * subjects' keys, and with @cluster_id in the header. */
 int sr_snapshot_reader_open_backup(struct sr_store *store, uint64_t cluster_id,
-                                 struct sr_snapshot_reader **ret, struct sr_err *err);
+                                   struct sr_snapshot_reader **ret, struct sr_err *err);
 void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_snapshot_info *ret);
 /* Continue from @position, which a writer of the same snapshot gave. position.chunk 0 is the start
  * and is always accepted. SR_NOT_FOUND: the position belongs to another snapshot, or does not exist
@@ -115,12 +115,12 @@ struct sr_snapshot_writer_options {
     const struct sr_keyring *keyring;
     uint64_t cluster_id; /* of the snapshot too */
     uint64_t member_id;
-    size_t map_bytes;            /* as in struct sr_store_options */
-    uint64_t disk_reserve_bytes; /* likewise: below it, SR_NO_SPACE */
-    size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000.
-                                  * The index follows after twice as many; 0: the store's default */
-    size_t staged_bytes_max;     /* their bytes, about; 0: 4 MiB */
-    sr_snapshot_throttle_fn *throttle;      /* may be NULL */
+    size_t map_bytes;                  /* as in struct sr_store_options */
+    uint64_t disk_reserve_bytes;       /* likewise: below it, SR_NO_SPACE */
+    size_t staged_entries_max;         /* entries in one transaction, about; 0: 50,000.
+                                        * The index follows after twice as many; 0: the store's default */
+    size_t staged_bytes_max;           /* their bytes, about; 0: 4 MiB */
+    sr_snapshot_throttle_fn *throttle; /* may be NULL */
     void *arg;
 };
 

@@ -136,7 +136,7 @@ int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_re
 }
 
 bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
-                                         const struct sr_snapshot_version *version)
+                                     const struct sr_snapshot_version *version)
 {
     const struct sr_memtable_entry *newest =
         sr_memtable_get(writer->store->active, version->key, INT64_MAX);
@@ -276,8 +276,8 @@ static bool starts_revision(const struct sr_snapshot_writer *writer,
 
 /* Compute the hash that the staged state will have. Its header may differ from that of the
  * snapshot. */
-static int update_expected_hash(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
-                  struct sr_err *err)
+static int update_expected_hash(struct sr_snapshot_writer *writer,
+                                const struct sr_snapshot_chunk *chunk, struct sr_err *err)
 {
     struct sr_snapshot_header header = writer->point;
     struct sr_buf own = {0};

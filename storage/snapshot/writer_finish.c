@@ -6,7 +6,7 @@
 #include "storage/snapshot/writer_impl.h"
 
 int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
-                             const struct sr_snapshot_header *header, struct sr_err *err)
+                                 const struct sr_snapshot_header *header, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
     int64_t compacted = writer->point.state.compact_revision;
@@ -16,8 +16,9 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
         return SR_OK;
     }
     for (unsigned id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
-        status = sr_system_record_import(store, (enum sr_system_record_id)id, header->system_records[id].packed,
-                                header->system_records[id].secret, err);
+        status = sr_system_record_import(store, (enum sr_system_record_id)id,
+                                         header->system_records[id].packed,
+                                         header->system_records[id].secret, err);
     }
     if (status != SR_OK) {
         return status;

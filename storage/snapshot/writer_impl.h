@@ -35,12 +35,12 @@ int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_re
 /* Whether the revision of @version has already changed the same name. The store treats that as a
  * bug, so damaged input must be refused first. A revision is always within one memtable. */
 bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
-                                         const struct sr_snapshot_version *version);
+                                     const struct sr_snapshot_version *version);
 /* Take the point from @header: the next flush stores it with the state. The snapshot left out
  * superseded versions up to its compact revision, so the state counts as compacted up to there. A
  * second call changes nothing. */
 int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
-                             const struct sr_snapshot_header *header, struct sr_err *err);
+                                 const struct sr_snapshot_header *header, struct sr_err *err);
 /* SR_OK when the index has @versions entries. */
 int sr_snapshot_writer_check_count(const struct sr_snapshot_writer *writer, uint64_t versions,
                                    struct sr_err *err);

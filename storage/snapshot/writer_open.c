@@ -48,9 +48,10 @@ int sr_snapshot_writer_use_header(struct sr_snapshot_writer *writer, struct sr_b
         return sr_err_set(err, SR_REJECTED, "it is of another cluster");
     }
     if (status == SR_OK) {
-        sr_membership_select_format(writer->store, writer->new_cluster != NULL
-                                                   ? writer->new_cluster->membership
-                                                   : writer->point.system_records[SR_SYSTEM_MEMBERSHIP].packed);
+        sr_membership_select_format(
+            writer->store, writer->new_cluster != NULL
+                               ? writer->new_cluster->membership
+                               : writer->point.system_records[SR_SYSTEM_MEMBERSHIP].packed);
     }
     return status;
 }
@@ -73,7 +74,7 @@ static int load_position(struct sr_snapshot_writer *writer, MDB_txn *txn, struct
     }
     if (status == SR_OK) {
         status = sr_meta_get_decrypted(&store->decryptor, txn, "incoming",
-                                    sr_buf_extend(&packed, size), size, err);
+                                       sr_buf_extend(&packed, size), size, err);
     }
     if (status == SR_OK) {
         sr_snapshot_position_unpack(packed.data, &writer->durable);

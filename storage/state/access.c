@@ -41,11 +41,13 @@ struct sr_access {
 
 /* ---- One version ---- */
 
-static void *unpack_system_record(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
-                         const struct sr_system_record *system_record)
+static void *unpack_system_record(struct sr_arena *arena,
+                                  const ProtobufCMessageDescriptor *descriptor,
+                                  const struct sr_system_record *system_record)
 {
-    struct sr_bytes packed =
-        system_record == NULL ? sr_bytes_of("") : (struct sr_bytes){system_record->packed, system_record->size};
+    struct sr_bytes packed = system_record == NULL
+                                 ? sr_bytes_of("")
+                                 : (struct sr_bytes){system_record->packed, system_record->size};
     sr_arena_close(arena);
     sr_arena_init(arena, SR_APPLY_UNPACK_BYTES_MAX);
     void *record = sr_message_unpack(descriptor, arena, packed.data, packed.size, NULL);
@@ -72,8 +74,8 @@ static void load_users(struct sr_access *access, struct sr_system_record *system
     }
     sr_system_record_unref(access->users_record);
     access->users_record = sr_system_record_ref(system_record);
-    Strongroom__AuthState *record =
-        unpack_system_record(&access->users_arena, &strongroom__auth_state__descriptor, system_record);
+    Strongroom__AuthState *record = unpack_system_record(
+        &access->users_arena, &strongroom__auth_state__descriptor, system_record);
     record->revision = system_record == NULL ? 1 : record->revision;
     access->users = record;
     access->rights = sr_calloc(record->n_users + 1, sizeof(access->rights[0]));
@@ -89,7 +91,7 @@ static int compare_tokens(const void *a, const void *b)
 
 /* Sessions that were there before keep the date of their last use. Both lists are sorted. */
 static void preserve_last_used(struct sr_user_session *sessions, size_t count,
-                      const struct sr_user_session *before, size_t before_count)
+                               const struct sr_user_session *before, size_t before_count)
 {
     size_t at = 0;
     for (size_t i = 0; i < count; i++) {
@@ -107,8 +109,8 @@ static void load_sessions(struct sr_access *access, struct sr_system_record *sys
 {
     struct sr_arena before = access->sessions_arena;
     access->sessions_arena = (struct sr_arena){0};
-    const Strongroom__SessionState *record =
-        unpack_system_record(&access->sessions_arena, &strongroom__session_state__descriptor, system_record);
+    const Strongroom__SessionState *record = unpack_system_record(
+        &access->sessions_arena, &strongroom__session_state__descriptor, system_record);
     struct sr_user_session *sessions = sr_calloc(record->n_sessions + 1, sizeof(*sessions));
     struct sr_user_session **by_token =
         sr_calloc(record->n_sessions + 1, sizeof(struct sr_user_session *));
@@ -155,7 +157,8 @@ void sr_access_free(struct sr_access *access)
     sr_free(access);
 }
 
-bool sr_access_update(struct sr_access *access, struct sr_system_record *users, struct sr_system_record *sessions)
+bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
+                      struct sr_system_record *sessions)
 {
     bool changed = users != access->users_record;
     if (changed) {
@@ -175,7 +178,8 @@ static uint64_t epoch_of(const struct sr_system_record *system_record)
 bool sr_access_refresh(struct sr_access *access, struct sr_store *store)
 {
     if (atomic_load(&store->record_epochs[SR_SYSTEM_USERS]) == epoch_of(access->users_record) &&
-        atomic_load(&store->record_epochs[SR_SYSTEM_SESSIONS]) == epoch_of(access->sessions_record)) {
+        atomic_load(&store->record_epochs[SR_SYSTEM_SESSIONS]) ==
+            epoch_of(access->sessions_record)) {
         return false;
     }
     struct sr_system_record *users = sr_system_record_published(store, SR_SYSTEM_USERS);

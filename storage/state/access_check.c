@@ -24,9 +24,9 @@ bool sr_access_permits_put(struct sr_access *access, const char *user,
 {
     struct sr_bytes key = bytes_of(request->key);
     const struct sr_bytes no_range_end = {0};
-    return key.size == 0 ||
-           (sr_access_permits(access, user, SR_RIGHT_WRITE, key, no_range_end) &&
-            (!request->prev_kv || sr_access_permits(access, user, SR_RIGHT_READ, key, no_range_end)));
+    return key.size == 0 || (sr_access_permits(access, user, SR_RIGHT_WRITE, key, no_range_end) &&
+                             (!request->prev_kv ||
+                              sr_access_permits(access, user, SR_RIGHT_READ, key, no_range_end)));
 }
 
 bool sr_access_permits_delete(struct sr_access *access, const char *user,
@@ -124,7 +124,8 @@ enum sr_api_error sr_access_identify(const struct sr_access *access,
     if (caller->user[0] == 0) {
         return SR_API_USER_EMPTY;
     }
-    if (user == NULL || (caller->password_revision != 0 && caller->password_revision != user->password_revision)) {
+    if (user == NULL ||
+        (caller->password_revision != 0 && caller->password_revision != user->password_revision)) {
         return SR_API_INVALID_TOKEN;
     }
     return SR_API_NONE;

@@ -115,7 +115,8 @@ static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
 static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t term,
                         const struct sr_outcome_sink *sink, struct sr_err *err)
 {
-    const Strongroom__Command *command = sr_command_unpack(&store->apply_context->arena, packed, err);
+    const Strongroom__Command *command =
+        sr_command_unpack(&store->apply_context->arena, packed, err);
     int status = command == NULL ? err->status : apply_command(store, command, term, sink, err);
     sr_arena_reset(&store->apply_context->arena);
     if (command == NULL && status == SR_INVALID) {
@@ -128,7 +129,7 @@ static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t
 /* Apply the puts that come next in @batch, and one other command if that ends them. The store
  * hears the keys of the puts first. */
 static int apply_next_commands(struct sr_store *store, struct sr_batch_reader *batch,
-                      const struct sr_outcome_sink *sink, struct sr_err *err)
+                               const struct sr_outcome_sink *sink, struct sr_err *err)
 {
     struct sr_put_command puts[SR_PREFETCH_KEYS_MAX];
     struct sr_bytes keys[SR_PREFETCH_KEYS_MAX];

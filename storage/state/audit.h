@@ -26,13 +26,14 @@ bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
 /* Append the signed proof of this node's copy to @out, or nothing if there is no entry.
  * SR_NOT_FOUND: the cluster has no signing key yet, or the record has just changed. SR_REJECTED,
  * SR_LIMIT: try again. Otherwise the store has failed. */
-int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err);
+int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
+                             struct sr_err *err);
 
 /* Append a signed mark for the oldest blocks that have expired at @now_ms, up to entry @until_max
  * at most. Appends nothing if pruning is not worth it yet. It reads the disk, and fails as above.
  */
 int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
-                          uint64_t until_max, struct sr_buf *out, struct sr_err *err);
+                               uint64_t until_max, struct sr_buf *out, struct sr_err *err);
 
 /* Refresh the store's metrics. @requested: what this node's configuration asks for. */
 void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested);

@@ -27,7 +27,8 @@ static struct sr_bytes content_of(const struct sr_buf *buf)
 
 static bool has_cached_flag(const struct sr_store *store, unsigned field)
 {
-    return store->system_records[SR_SYSTEM_AUDIT] != NULL && store->system_records[SR_SYSTEM_AUDIT]->cached[field] != 0;
+    return store->system_records[SR_SYSTEM_AUDIT] != NULL &&
+           store->system_records[SR_SYSTEM_AUDIT]->cached[field] != 0;
 }
 
 int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
@@ -41,7 +42,7 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
     sr_audit_append(store, &block);
     sr_statehash_begin(context->hash, store->apply.hash, store->apply.revision);
     sr_statehash_system_record(context->hash, EVENT_BLOCK,
-                      (struct sr_bytes){block.end.hash, SR_AUDIT_HASH_BYTES});
+                               (struct sr_bytes){block.end.hash, SR_AUDIT_HASH_BYTES});
     return sr_statehash_end(context->hash, store->apply.hash, err);
 }
 
@@ -158,8 +159,8 @@ static bool is_rejected_early(enum sr_api_error error)
 }
 
 static void fill_from_command(struct sr_audit_description *description,
-                         const Strongroom__Command *command, enum sr_api_error error,
-                         struct sr_bytes *fields)
+                              const Strongroom__Command *command, enum sr_api_error error,
+                              struct sr_bytes *fields)
 {
     describe_command(description, command, error);
     if (is_rejected_early(error) &&

@@ -16,7 +16,7 @@ enum { SR_AUDIT_ENABLED, SR_AUDIT_RESTORED };
 
 /* All zeros at first. */
 struct sr_audit_context {
-    bool is_enabled;     /* before the command */
+    bool is_enabled; /* before the command */
     bool skip_entry; /* the command gets no entry: it has one already, or changes nothing */
     struct sr_audit_description description; /* of the command; executing it may add to this */
     struct sr_audit_builder builder;
@@ -43,14 +43,15 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err);
 /* ---- audit_record.c ---- */
 
 /* For the part's row. */
-int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
+int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                         struct sr_err *err);
 
 /* The record's salt key. It is valid until the record changes. */
 const uint8_t *sr_audit_salt_key(struct sr_store *store);
 
 /* Execute @command. */
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
-                    enum sr_api_error *ret_error, struct sr_err *err);
+                     enum sr_api_error *ret_error, struct sr_err *err);
 
 /* Make the record this cluster's own. It was that of @ret_cluster_id; 0: there was none, and it is
  * created with a random salt key. Not for apply, which must be deterministic. */

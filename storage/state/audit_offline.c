@@ -39,7 +39,8 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
     if (origin->operation == NULL ||
-        !(system_record == NULL ? origin->starts_log : system_record->cached[SR_AUDIT_RESTORED] != 0)) {
+        !(system_record == NULL ? origin->starts_log
+                                : system_record->cached[SR_AUDIT_RESTORED] != 0)) {
         return SR_OK;
     }
     struct sr_audit_description description = {0};
@@ -63,7 +64,8 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
 int sr_audit_record_deletion(struct sr_store *store, const struct sr_audit_origin *origin,
                              const char *cause, struct sr_bytes keys, struct sr_err *err)
 {
-    if (origin->operation == NULL || store->system_records[SR_SYSTEM_AUDIT] == NULL || keys.size == 0) {
+    if (origin->operation == NULL || store->system_records[SR_SYSTEM_AUDIT] == NULL ||
+        keys.size == 0) {
         return SR_OK;
     }
     struct sr_audit_description description = {0};

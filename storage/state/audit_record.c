@@ -29,7 +29,8 @@ static int check_feature_level(const struct sr_store *store, struct sr_err *err)
                             SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
 }
 
-int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
+int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                         struct sr_err *err)
 {
     Strongroom__V1__AuditState *state =
         strongroom__v1__audit_state__unpack(NULL, system_record->size, system_record->packed);
@@ -93,11 +94,12 @@ static int install(struct sr_store *store, Strongroom__V1__AuditState next, stru
     next.epoch++;
     next.cluster_id = store->options.cluster_id;
     uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
-    struct sr_system_record *system_record =
-        sr_system_record_new((struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
+    struct sr_system_record *system_record = sr_system_record_new(
+        (struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
     sr_free(packed);
     sr_check(sr_audit_state_check(store, system_record, err) == SR_OK);
-    return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_AUDIT, system_record, err);
+    return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_AUDIT,
+                                    system_record, err);
 }
 
 int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err)
@@ -142,7 +144,8 @@ void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__Audit
     Strongroom__V1__AuditState *state = sr_store_audit(store);
     sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
-    sr_gauge_set(&store->metrics.audit_policy_incomplete, !sr_audit_policy_includes(state->policy, requested));
+    sr_gauge_set(&store->metrics.audit_policy_incomplete,
+                 !sr_audit_policy_includes(state->policy, requested));
     sr_audit_state_free(state);
 }
 
@@ -200,10 +203,12 @@ static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNIN
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_CATALOG];
     Strongroom__BackupCatalog *state =
-        system_record == NULL ? NULL : strongroom__backup_catalog__unpack(NULL, system_record->size, system_record->packed);
+        system_record == NULL
+            ? NULL
+            : strongroom__backup_catalog__unpack(NULL, system_record->size, system_record->packed);
     bool matches = state != NULL &&
-              sr_bytes_equal((struct sr_bytes){state->public_key.data, state->public_key.len},
-                             (struct sr_bytes){key, SR_SIGNING_BYTES});
+                   sr_bytes_equal((struct sr_bytes){state->public_key.data, state->public_key.len},
+                                  (struct sr_bytes){key, SR_SIGNING_BYTES});
     strongroom__backup_catalog__free_unpacked(state, NULL);
     return matches;
 }
@@ -212,7 +217,9 @@ static bool is_single_member(const struct sr_store *store)
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
     Strongroom__Membership *state =
-        system_record == NULL ? NULL : strongroom__membership__unpack(NULL, system_record->size, system_record->packed);
+        system_record == NULL
+            ? NULL
+            : strongroom__membership__unpack(NULL, system_record->size, system_record->packed);
     bool matches = state != NULL && state->n_members == 1;
     strongroom__membership__free_unpacked(state, NULL);
     return matches;
@@ -254,8 +261,8 @@ static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_
 /* One wrong clock must not wipe out the log. So the first member only says what has expired, and a
  * second one prunes. */
 static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
-                 const Strongroom__V1__AuditPrune *requested, const struct sr_audit_prune_record *prune_record,
-                 struct sr_err *err)
+                 const Strongroom__V1__AuditPrune *requested,
+                 const struct sr_audit_prune_record *prune_record, struct sr_err *err)
 {
     if (!is_single_member(store) &&
         (prune_record->base.number > next.expired || requested->member_id == next.expired_by)) {
@@ -278,8 +285,8 @@ static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
 
 /* A move depends on no clock and loses no entry, so one member decides it. */
 static int move(struct sr_store *store, Strongroom__V1__AuditState next,
-                const Strongroom__V1__AuditPrune *requested, struct sr_audit_prune_record *prune_record,
-                struct sr_err *err)
+                const Strongroom__V1__AuditPrune *requested,
+                struct sr_audit_prune_record *prune_record, struct sr_err *err)
 {
     Strongroom__V1__AuditMoved *groups[MOVED_GROUPS_MAX];
     Strongroom__V1__AuditMoved group = STRONGROOM__V1__AUDIT_MOVED__INIT;
@@ -316,9 +323,10 @@ static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditState *
     struct sr_audit_context *audit = &store->apply_context->audit;
     struct sr_audit_prune_record prune_record;
     int status = SR_OK;
-    bool is_valid = state->policy->enabled &&
-                    sr_audit_prune_record_open(requested->prune_record, &prune_record, err) == SR_OK &&
-                    is_our_key(store, prune_record.signer);
+    bool is_valid =
+        state->policy->enabled &&
+        sr_audit_prune_record_open(requested->prune_record, &prune_record, err) == SR_OK &&
+        is_our_key(store, prune_record.signer);
     if (is_valid && prune_record.base.number > store->apply.audit.base.number) {
         status = is_on_chain(store, &prune_record.base, &is_valid, err);
     } else {
@@ -334,7 +342,7 @@ static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditState *
 }
 
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
-                    enum sr_api_error *ret_error, struct sr_err *err)
+                     enum sr_api_error *ret_error, struct sr_err *err)
 {
     int status = check_feature_level(store, err);
     if (status != SR_OK || command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {

@@ -49,30 +49,32 @@ static int add_links(struct builder *builder, struct sr_view *view, struct sr_er
 }
 
 static int sign_checkpoint(struct sr_store *store, struct builder *builder, struct sr_buf *out,
-                      struct sr_err *err)
+                           struct sr_err *err)
 {
     struct sr_backup_secret *secret = NULL;
     Strongroom__BackupCatalog *record = NULL;
     int status = sr_store_backup_secret(store, &secret, err);
     status = status == SR_OK ? sr_store_catalog(store, &record, err) : status;
     builder->checkpoint.retired_keys = builder->previous_list;
-    for (size_t i = 0;
-         status == SR_OK && i < record->n_retired_keys &&
-         memcmp(record->retired_keys[i]->public_key.data, secret->public_key, SR_SIGNING_BYTES) != 0;
+    for (size_t i = 0; status == SR_OK && i < record->n_retired_keys &&
+                       memcmp(record->retired_keys[i]->public_key.data, secret->public_key,
+                              SR_SIGNING_BYTES) != 0;
          i++) {
         strongroom__retired_key__init(&builder->previous[i]);
         builder->previous[i].public_key = record->retired_keys[i]->public_key;
         builder->previous[i].signature = record->retired_keys[i]->signature;
         builder->previous_list[builder->checkpoint.n_retired_keys++] = &builder->previous[i];
     }
-    status = status == SR_OK ? sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err)
-                             : status;
+    status = status == SR_OK
+                 ? sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err)
+                 : status;
     strongroom__backup_catalog__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
     return status;
 }
 
-int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err)
+int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
+                             struct sr_err *err)
 {
     struct builder builder = {.checkpoint = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT};
     Strongroom__V1__AuditState *record = sr_store_audit(store);
@@ -159,7 +161,7 @@ static bool waits_for_moved(const Strongroom__V1__AuditState *record, uint64_t n
 }
 
 int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
-                          uint64_t until_max, struct sr_buf *out, struct sr_err *err)
+                               uint64_t until_max, struct sr_buf *out, struct sr_err *err)
 {
     uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
     struct sr_backup_secret *secret = NULL;
@@ -179,8 +181,8 @@ int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t
     sr_view_close(view);
     if (status == SR_OK && base.number > 0) {
         status = sr_store_backup_secret(store, &secret, err);
-        status =
-            status == SR_OK ? sr_audit_prune_record_sign(&base, secret->signing_seed, out, err) : status;
+        status = status == SR_OK ? sr_audit_prune_record_sign(&base, secret->signing_seed, out, err)
+                                 : status;
     }
     sr_backup_secret_free(secret);
     return sr_audit_fail_if_corrupt(store, status, err);

@@ -49,7 +49,8 @@ static uint64_t saturating_sub(uint64_t from, uint64_t by)
     return from > by ? from - by : 0;
 }
 
-static void prune_incrementals(struct sr_catalog_builder *builder, const Strongroom__BackupPrune *prune)
+static void prune_incrementals(struct sr_catalog_builder *builder,
+                               const Strongroom__BackupPrune *prune)
 {
     Strongroom__BackupChain *chain = &builder->chain;
     if (!sr_backup_edit_chain(builder, prune->target, SR_ARCHIVE_INCREMENTAL) ||
@@ -86,10 +87,11 @@ enum sr_api_error sr_backup_prune(struct sr_catalog_builder *builder,
 }
 
 enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
-                                   const Strongroom__BackupRestoreTest *tested)
+                                            const Strongroom__BackupRestoreTest *tested)
 {
     size_t at = sr_backup_entry_position(builder, tested->target, tested->sequence);
-    if (at == builder->catalog.n_entry || strcmp(builder->entries[at]->target, tested->target) != 0 ||
+    if (at == builder->catalog.n_entry ||
+        strcmp(builder->entries[at]->target, tested->target) != 0 ||
         builder->entries[at]->sequence != tested->sequence ||
         builder->entries[at]->archive_id.len != tested->archive_id.len ||
         memcmp(builder->entries[at]->archive_id.data, tested->archive_id.data,
@@ -110,7 +112,7 @@ enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
 }
 
 enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
-                                    const Strongroom__BackupMissing *missing)
+                                        const Strongroom__BackupMissing *missing)
 {
     if (missing->sequence == 0) {
         Strongroom__BackupChain *chain = &builder->chain;
@@ -118,11 +120,13 @@ enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
             return SR_API_BACKUP_NOT_FOUND;
         }
         builder->changed = missing->incremental_until > chain->since_revision;
-        chain->since_revision = builder->changed ? missing->incremental_until : chain->since_revision;
+        chain->since_revision =
+            builder->changed ? missing->incremental_until : chain->since_revision;
         return SR_API_NONE;
     }
     size_t at = sr_backup_entry_position(builder, missing->target, missing->sequence);
-    if (at == builder->catalog.n_entry || strcmp(builder->entries[at]->target, missing->target) != 0 ||
+    if (at == builder->catalog.n_entry ||
+        strcmp(builder->entries[at]->target, missing->target) != 0 ||
         builder->entries[at]->sequence != missing->sequence) {
         return SR_API_BACKUP_NOT_FOUND;
     }
@@ -138,7 +142,7 @@ enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
 /* The sequence numbers of a forgotten target are never used again, as its objects may still
  * exist. */
 enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
-                                   const Strongroom__BackupRemoveTarget *removal)
+                                          const Strongroom__BackupRemoveTarget *removal)
 {
     Strongroom__BackupCatalog *catalog = &builder->catalog;
     size_t claims = 0;

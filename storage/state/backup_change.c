@@ -103,7 +103,8 @@ static void record_failure(struct sr_catalog_builder *builder, uint64_t now_ms, 
     builder->chain.failure = reason;
 }
 
-static void fill_claim(struct sr_catalog_builder *builder, const Strongroom__BackupClaimChange *request)
+static void fill_claim(struct sr_catalog_builder *builder,
+                       const Strongroom__BackupClaimChange *request)
 {
     strongroom__backup_claim__init(&builder->claim);
     builder->claim.target = request->target;
@@ -138,9 +139,10 @@ static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at
 }
 
 static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
-                                      const Strongroom__BackupClaimChange *request)
+                                     const Strongroom__BackupClaimChange *request)
 {
-    if (!is_valid_target(request->target) || !is_valid_kind(request->kind) || request->member_id == 0) {
+    if (!is_valid_target(request->target) || !is_valid_kind(request->kind) ||
+        request->member_id == 0) {
         return SR_API_BACKUP_INVALID;
     }
     size_t at = sr_backup_claim_position(builder, request->target, request->kind);
@@ -169,7 +171,7 @@ static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
 }
 
 static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
-                                      const Strongroom__BackupRenew *renew)
+                                     const Strongroom__BackupRenew *renew)
 {
     size_t at = find_claim(builder, renew->number);
     if (at == builder->catalog.n_claim) {
@@ -207,7 +209,8 @@ static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
 
 /* ---- Backups ---- */
 
-static void add_entry(struct sr_catalog_builder *builder, const Strongroom__BackupComplete *completion)
+static void add_entry(struct sr_catalog_builder *builder,
+                      const Strongroom__BackupComplete *completion)
 {
     const Strongroom__BackupClaim *claim = &builder->claim;
     size_t at = sr_backup_entry_position(builder, claim->target, claim->sequence);
@@ -225,7 +228,8 @@ static void add_entry(struct sr_catalog_builder *builder, const Strongroom__Back
     builder->entry.size = completion->size;
     builder->entry.started_ms = claim->started_ms;
     builder->entry.finished_ms = completion->finished_ms;
-    builder->entry.newest_change_ms = completion->sets_entry_time ? completion->newest_change_ms : 0;
+    builder->entry.newest_change_ms =
+        completion->sets_entry_time ? completion->newest_change_ms : 0;
     builder->entry.locked_until_ms = completion->locked_until_ms;
     builder->entry.state_hash = completion->state_hash;
     builder->entries[at] = &builder->entry;
@@ -245,7 +249,8 @@ static void record_recovery_keys(Strongroom__BackupChain *chain, const ProtobufC
     }
 }
 
-static void advance_chain(struct sr_catalog_builder *builder, const Strongroom__BackupComplete *completion)
+static void advance_chain(struct sr_catalog_builder *builder,
+                          const Strongroom__BackupComplete *completion)
 {
     Strongroom__BackupChain *chain = &builder->chain;
     record_recovery_keys(chain, &completion->keys);
@@ -258,7 +263,8 @@ static void advance_chain(struct sr_catalog_builder *builder, const Strongroom__
     chain->newest_change_ms = completion->newest_change_ms;
     chain->completed++;
     chain->failure = empty_string();
-    if (completion->since_revision > 0 && (chain->since_revision == 0 || completion->since_revision > before)) {
+    if (completion->since_revision > 0 &&
+        (chain->since_revision == 0 || completion->since_revision > before)) {
         chain->since_revision = completion->since_revision;
     }
     if (chain->kind == SR_ARCHIVE_INCREMENTAL) {
@@ -278,11 +284,11 @@ static bool is_valid_completion(const Strongroom__BackupComplete *completion)
            (completion->keys.len == 0 || completion->keys.len == SR_KEY_ID_BYTES);
 }
 
-/* Whether the chain already contains @completion. Then a member has repeated its proposal, as it did not
- * hear of the first result. With go_on the claim still exists, but it has moved on to the next
- * sequence, which is not the one of @completion. */
+/* Whether the chain already contains @completion. Then a member has repeated its proposal, as it
+ * did not hear of the first result. With go_on the claim still exists, but it has moved on to the
+ * next sequence, which is not the one of @completion. */
 static bool is_duplicate(const Strongroom__BackupChain *chain,
-                        const Strongroom__BackupComplete *completion)
+                         const Strongroom__BackupComplete *completion)
 {
     return chain->last_manifest_sha256.len == completion->manifest_sha256.len &&
            memcmp(chain->last_manifest_sha256.data, completion->manifest_sha256.data,
@@ -290,7 +296,7 @@ static bool is_duplicate(const Strongroom__BackupChain *chain,
 }
 
 static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
-                                         const Strongroom__BackupComplete *completion)
+                                        const Strongroom__BackupComplete *completion)
 {
     size_t at = find_claim(builder, completion->number);
     if (at == builder->catalog.n_claim) {
@@ -305,7 +311,8 @@ static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
     if (is_duplicate(&builder->chain, completion)) {
         return SR_API_NONE;
     }
-    if (builder->claim.kind == SR_ARCHIVE_FULL && builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
+    if (builder->claim.kind == SR_ARCHIVE_FULL &&
+        builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
         return SR_API_BACKUP_CATALOG_FULL;
     }
     sr_backup_compare_clocks(builder, completion);
@@ -325,7 +332,7 @@ static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
 }
 
 static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
-                                     const Strongroom__BackupFail *fail)
+                                    const Strongroom__BackupFail *fail)
 {
     size_t at = find_claim(builder, fail->number);
     if (at == builder->catalog.n_claim) {
@@ -344,7 +351,7 @@ static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
 /* ---- All of it ---- */
 
 static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
-                                      const Strongroom__BackupChange *command)
+                                          const Strongroom__BackupChange *command)
 {
     switch (command->change_case) {
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
@@ -371,8 +378,8 @@ static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
 }
 
 enum sr_api_error sr_backup_execute(const Strongroom__BackupCatalog *catalog,
-                                   const Strongroom__BackupChange *command,
-                                   struct sr_buf *ret_packed)
+                                    const Strongroom__BackupChange *command,
+                                    struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
     struct sr_catalog_builder builder;

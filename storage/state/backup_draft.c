@@ -10,7 +10,8 @@
 #include "base/check.h"
 #include "storage/state/backup_change.h"
 
-void sr_catalog_builder_init(struct sr_catalog_builder *builder, const Strongroom__BackupCatalog *catalog)
+void sr_catalog_builder_init(struct sr_catalog_builder *builder,
+                             const Strongroom__BackupCatalog *catalog)
 {
     sr_check(sr_backup_catalog_is_valid(catalog));
     builder->catalog = *catalog;
@@ -49,7 +50,8 @@ int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint
     return order != 0 ? order : (kind > other_kind) - (kind < other_kind);
 }
 
-size_t sr_backup_claim_position(const struct sr_catalog_builder *builder, const char *target, uint32_t kind)
+size_t sr_backup_claim_position(const struct sr_catalog_builder *builder, const char *target,
+                                uint32_t kind)
 {
     size_t at = 0;
     while (at < builder->catalog.n_claim &&
@@ -60,7 +62,8 @@ size_t sr_backup_claim_position(const struct sr_catalog_builder *builder, const 
     return at;
 }
 
-size_t sr_backup_chain_position(const struct sr_catalog_builder *builder, const char *target, uint32_t kind)
+size_t sr_backup_chain_position(const struct sr_catalog_builder *builder, const char *target,
+                                uint32_t kind)
 {
     size_t at = 0;
     while (at < builder->catalog.n_chain &&
@@ -75,7 +78,8 @@ static bool has_chain(const struct sr_catalog_builder *builder, size_t at, const
                       uint32_t kind)
 {
     return at < builder->catalog.n_chain &&
-           sr_backup_compare(builder->chains[at]->target, builder->chains[at]->kind, target, kind) == 0;
+           sr_backup_compare(builder->chains[at]->target, builder->chains[at]->kind, target,
+                             kind) == 0;
 }
 
 bool sr_backup_edit_chain(struct sr_catalog_builder *builder, const char *target, uint32_t kind)
@@ -90,7 +94,7 @@ bool sr_backup_edit_chain(struct sr_catalog_builder *builder, const char *target
 }
 
 size_t sr_backup_entry_position(const struct sr_catalog_builder *builder, const char *target,
-                             uint64_t sequence)
+                                uint64_t sequence)
 {
     size_t at = 0;
     while (at < builder->catalog.n_entry) {

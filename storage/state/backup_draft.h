@@ -29,17 +29,18 @@ struct sr_catalog_builder {
 };
 
 /* @catalog must outlive @builder, and be within its bounds. */
-void sr_catalog_builder_init(struct sr_catalog_builder *builder, const Strongroom__BackupCatalog *catalog);
+void sr_catalog_builder_init(struct sr_catalog_builder *builder,
+                             const Strongroom__BackupCatalog *catalog);
 
 /* By target, then by kind. */
 int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint32_t other_kind);
 /* The position of a claim, chain or entry, or the position where it would be inserted. */
 size_t sr_backup_claim_position(const struct sr_catalog_builder *builder, const char *target,
-                             uint32_t kind);
+                                uint32_t kind);
 size_t sr_backup_chain_position(const struct sr_catalog_builder *builder, const char *target,
-                             uint32_t kind);
+                                uint32_t kind);
 size_t sr_backup_entry_position(const struct sr_catalog_builder *builder, const char *target,
-                             uint64_t sequence);
+                                uint64_t sequence);
 /* Copy the chain of @target and @kind to draft->chain, where it can be changed. False: there is
  * none. */
 bool sr_backup_edit_chain(struct sr_catalog_builder *builder, const char *target, uint32_t kind);
@@ -55,10 +56,10 @@ void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
 enum sr_api_error sr_backup_prune(struct sr_catalog_builder *builder,
                                   const Strongroom__BackupPrune *prune);
 enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
-                                   const Strongroom__BackupRestoreTest *tested);
+                                            const Strongroom__BackupRestoreTest *tested);
 enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
-                                    const Strongroom__BackupMissing *missing);
+                                        const Strongroom__BackupMissing *missing);
 enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
-                                   const Strongroom__BackupRemoveTarget *removal);
+                                          const Strongroom__BackupRemoveTarget *removal);
 
 #endif

@@ -48,12 +48,13 @@ static int check_secret(const Strongroom__BackupCatalog *catalog,
     return status;
 }
 
-int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
+int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record,
+                            struct sr_err *err)
 {
     (void)store;
     Strongroom__BackupCatalog *catalog = NULL;
-    if (sr_message_check(&strongroom__backup_catalog__descriptor, system_record->packed, system_record->size, NULL) ==
-        SR_OK) {
+    if (sr_message_check(&strongroom__backup_catalog__descriptor, system_record->packed,
+                         system_record->size, NULL) == SR_OK) {
         catalog = unpack_catalog(system_record);
     }
     int status = catalog != NULL && sr_backup_catalog_is_valid(catalog)
@@ -80,8 +81,9 @@ void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_rec
 /* ---- Apply ---- */
 
 /* Store the new record and add it to the state hash. Takes over the reference @secret. */
-static int install_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
-                          struct sr_system_record_secret *secret, struct sr_err *err)
+static int install_catalog(struct sr_store *store, struct sr_statehash *hash,
+                           struct sr_bytes packed, struct sr_system_record_secret *secret,
+                           struct sr_err *err)
 {
     const struct sr_system_record *before = store->system_records[SR_SYSTEM_CATALOG];
     struct sr_system_record *next = sr_system_record_new(packed, secret);
@@ -91,7 +93,7 @@ static int install_catalog(struct sr_store *store, struct sr_statehash *hash, st
 
 /* Create the first record, with the secret of an Init. */
 static int create_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
-                         struct sr_err *err)
+                          struct sr_err *err)
 {
     Strongroom__BackupCatalog catalog = STRONGROOM__BACKUP_CATALOG__INIT;
     struct sr_backup_secret *secret = NULL;
@@ -111,7 +113,7 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     size_t size = strongroom__backup_catalog__get_packed_size(&catalog);
     (void)strongroom__backup_catalog__pack(&catalog, sr_buf_extend(&out, size));
     status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                            sr_system_record_secret_new(packed), err);
+                             sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);
     sr_buf_close(&out);
     return status;
@@ -134,8 +136,8 @@ static int apply_init(struct sr_store *store, struct sr_statehash *hash,
 }
 
 static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
-                        const Strongroom__BackupRotateSecret *rotation, enum sr_api_error *ret_error,
-                        struct sr_err *err)
+                          const Strongroom__BackupRotateSecret *rotation,
+                          enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_bytes packed = {rotation->secret.data, rotation->secret.len};
     struct sr_backup_secret *secret = NULL;
@@ -143,22 +145,23 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
     uint8_t digest[SR_SHA256_BYTES];
     uint8_t signature[SR_SIGNATURE_BYTES];
     int status = SR_OK;
-    *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL    ? SR_API_BACKUP_NO_CATALOG
-                 : packed.size != SR_BACKUP_SECRET_BYTES ? SR_API_BACKUP_INVALID
-                                                          : SR_API_NONE;
+    *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL ? SR_API_BACKUP_NO_CATALOG
+                 : packed.size != SR_BACKUP_SECRET_BYTES          ? SR_API_BACKUP_INVALID
+                                                                  : SR_API_NONE;
     if (*ret_error == SR_API_NONE && (status = secret_digest(packed, digest, err)) == SR_OK &&
         (status = sr_backup_secret_unpack(packed.data, &secret, err)) == SR_OK &&
         (status = sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
-                                     secret->public_key, signature, err)) ==
+                                         secret->public_key, signature, err)) ==
             SR_OK) { /* it begins with the seed */
-        Strongroom__BackupCatalog *catalog = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
+        Strongroom__BackupCatalog *catalog =
+            unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
         sr_check(catalog != NULL); /* as below */
         *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
         strongroom__backup_catalog__free_unpacked(catalog, NULL);
     }
     if (out.size > 0) {
         status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                                sr_system_record_secret_new(packed), err);
+                                 sr_system_record_secret_new(packed), err);
     }
     sr_backup_secret_free(secret);
     sr_buf_close(&out);
@@ -184,8 +187,9 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
                      : sr_backup_execute(before, command, &packed);
     int status = SR_OK;
     if (packed.size > 0) {
-        status = install_catalog(store, hash, (struct sr_bytes){packed.data, packed.size},
-                                sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
+        status = install_catalog(
+            store, hash, (struct sr_bytes){packed.data, packed.size},
+            sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
     }
     strongroom__backup_catalog__free_unpacked(before, NULL);
     sr_buf_close(&packed);
@@ -251,7 +255,7 @@ int sr_store_catalog(struct sr_store *store, Strongroom__BackupCatalog **ret, st
 }
 
 int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,
-                            struct sr_err *err)
+                           struct sr_err *err)
 {
     struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
     if (system_record == NULL) {

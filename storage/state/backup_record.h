@@ -11,12 +11,13 @@
 #include "storage/state/revision.h"
 
 /* For its row. */
-int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
+int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record,
+                            struct sr_err *err);
 void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record);
 
-/* Apply thread: execute @command, which belongs to the entry being applied. The secret in an Init is
- * wiped afterwards. Fails only if the store fails, or with SR_FORMAT when this node acts at a lower
- * feature level. */
+/* Apply thread: execute @command, which belongs to the entry being applied. The secret in an Init
+ * is wiped afterwards. Fails only if the store fails, or with SR_FORMAT when this node acts at a
+ * lower feature level. */
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                     const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err);

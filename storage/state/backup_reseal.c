@@ -33,7 +33,7 @@ static ProtobufCBinaryData copy(uint8_t *to, const uint8_t *from, size_t size)
 
 /* The oldest goes when there is no room. */
 static void retire_current_key(struct next *next, const Strongroom__BackupCatalog *catalog,
-                        const uint8_t signature[SR_SIGNATURE_BYTES])
+                               const uint8_t signature[SR_SIGNATURE_BYTES])
 {
     size_t dropped = catalog->n_retired_keys == SR_BACKUP_RETIRED_KEYS_MAX ? 1 : 0;
     size_t count = catalog->n_retired_keys - dropped;
@@ -68,10 +68,11 @@ static enum sr_api_error pack_next(Strongroom__BackupCatalog *next, struct sr_bu
 }
 
 enum sr_api_error sr_backup_rotate_secret(const Strongroom__BackupCatalog *catalog,
-                                   const struct sr_backup_secret *secret,
-                                   const uint8_t digest[SR_SHA256_BYTES],
-                                   const uint8_t signature[SR_SIGNATURE_BYTES],
-                                   const Strongroom__BackupRotateSecret *rotation, struct sr_buf *ret_packed)
+                                          const struct sr_backup_secret *secret,
+                                          const uint8_t digest[SR_SHA256_BYTES],
+                                          const uint8_t signature[SR_SIGNATURE_BYTES],
+                                          const Strongroom__BackupRotateSecret *rotation,
+                                          struct sr_buf *ret_packed)
 {
     struct next next = {.catalog = *catalog};
     if (rotation->replaces_key.len != (rotation->removed == 0 ? SR_SIGNING_BYTES : 0)) {
@@ -88,7 +89,8 @@ enum sr_api_error sr_backup_rotate_secret(const Strongroom__BackupCatalog *catal
     retire_current_key(&next, catalog, signature);
     record_rotation(&next, catalog);
     next.catalog.public_key = copy(next.public_key, secret->public_key, SR_SIGNING_BYTES);
-    next.catalog.wrapping_key_id = copy(next.wrapping_key_id, secret->wrapping_key_id, SR_KEY_ID_BYTES);
+    next.catalog.wrapping_key_id =
+        copy(next.wrapping_key_id, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     next.catalog.secret_sha256 = copy(next.digest, digest, SR_SHA256_BYTES);
     next.catalog.rotated_for = rotation->removed == 0 ? catalog->rotated_for : rotation->removed;
     next.catalog.secret_created_ms = 0;
@@ -104,8 +106,8 @@ static uint64_t count_completed(const Strongroom__BackupCatalog *catalog)
     return count;
 }
 
-enum sr_api_error sr_backup_set_secret_time(const Strongroom__BackupCatalog *catalog, uint64_t secret_ms,
-                                 struct sr_buf *ret_packed)
+enum sr_api_error sr_backup_set_secret_time(const Strongroom__BackupCatalog *catalog,
+                                            uint64_t secret_ms, struct sr_buf *ret_packed)
 {
     Strongroom__BackupCatalog next = *catalog;
     next.secret_created_ms = secret_ms;
@@ -121,7 +123,7 @@ uint64_t sr_backup_secret_uses(const Strongroom__BackupCatalog *catalog)
 }
 
 bool sr_backup_is_own_signer(const Strongroom__BackupCatalog *catalog,
-                          const uint8_t public_key[SR_SIGNING_BYTES])
+                             const uint8_t public_key[SR_SIGNING_BYTES])
 {
     for (size_t i = 0; i < catalog->n_retired_keys; i++) {
         if (memcmp(catalog->retired_keys[i]->public_key.data, public_key, SR_SIGNING_BYTES) == 0) {
@@ -142,7 +144,7 @@ bool sr_backup_is_own_archive(const Strongroom__BackupCatalog *catalog, struct s
 }
 
 bool sr_backup_can_decrypt(const Strongroom__BackupCatalog *catalog,
-                        const Strongroom__BackupEntry *entry)
+                           const Strongroom__BackupEntry *entry)
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, entry->target, SR_ARCHIVE_FULL);
     return chain == NULL || entry->sequence > chain->rotated_sequence;

@@ -32,8 +32,8 @@ static bool claims_are_valid(const Strongroom__BackupCatalog *catalog)
     for (size_t i = 0; i < catalog->n_claim; i++, at++) {
         const Strongroom__BackupClaim *claim = catalog->claim[i];
         while (at < catalog->n_chain &&
-               sr_backup_compare(catalog->chain[at]->target, catalog->chain[at]->kind, claim->target,
-                                 claim->kind) < 0) {
+               sr_backup_compare(catalog->chain[at]->target, catalog->chain[at]->kind,
+                                 claim->target, claim->kind) < 0) {
             at++;
         }
         if (at == catalog->n_chain ||
@@ -64,8 +64,8 @@ static bool previous_keys_are_valid(const Strongroom__BackupCatalog *catalog)
     for (size_t i = 0; is_valid && i < catalog->n_retired_keys; i++) {
         const Strongroom__BackupRetiredKey *previous = catalog->retired_keys[i];
         is_valid = previous->public_key.len == SR_SIGNING_BYTES &&
-               previous->wrapping_key_id.len == SR_KEY_ID_BYTES &&
-               previous->signature.len == SR_SIGNATURE_BYTES;
+                   previous->wrapping_key_id.len == SR_KEY_ID_BYTES &&
+                   previous->signature.len == SR_SIGNATURE_BYTES;
     }
     return is_valid;
 }
@@ -81,7 +81,7 @@ bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
 /* ---- Looking things up ---- */
 
 const Strongroom__BackupClaim *sr_backup_claim(const Strongroom__BackupCatalog *catalog,
-                                                const char *target, uint32_t kind)
+                                               const char *target, uint32_t kind)
 {
     for (size_t i = 0; i < catalog->n_claim; i++) {
         if (sr_backup_compare(catalog->claim[i]->target, catalog->claim[i]->kind, target, kind) ==
@@ -93,7 +93,7 @@ const Strongroom__BackupClaim *sr_backup_claim(const Strongroom__BackupCatalog *
 }
 
 const Strongroom__BackupChain *sr_backup_chain(const Strongroom__BackupCatalog *catalog,
-                                                const char *target, uint32_t kind)
+                                               const char *target, uint32_t kind)
 {
     for (size_t i = 0; i < catalog->n_chain; i++) {
         if (sr_backup_compare(catalog->chain[i]->target, catalog->chain[i]->kind, target, kind) ==
@@ -105,7 +105,7 @@ const Strongroom__BackupChain *sr_backup_chain(const Strongroom__BackupCatalog *
 }
 
 const Strongroom__BackupEntry *sr_backup_entry(const Strongroom__BackupCatalog *catalog,
-                                                const char *target, uint64_t sequence)
+                                               const char *target, uint64_t sequence)
 {
     for (size_t i = 0; i < catalog->n_entry; i++) {
         if (catalog->entry[i]->sequence == sequence &&
@@ -117,7 +117,7 @@ const Strongroom__BackupEntry *sr_backup_entry(const Strongroom__BackupCatalog *
 }
 
 uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const char *target,
-                         uint64_t cluster_id)
+                             uint64_t cluster_id)
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
     return chain != NULL && chain->prefix_id != 0 ? chain->prefix_id : cluster_id;
@@ -130,7 +130,8 @@ int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
     int64_t lowest = INT64_MAX;
     uint64_t newest_ms = 0;
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        newest_ms = catalog->chain[i]->finished_ms > newest_ms ? catalog->chain[i]->finished_ms : newest_ms;
+        newest_ms =
+            catalog->chain[i]->finished_ms > newest_ms ? catalog->chain[i]->finished_ms : newest_ms;
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *full = catalog->chain[i];
@@ -147,7 +148,7 @@ int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
 }
 
 const Strongroom__BackupEntry *sr_backup_newest(const Strongroom__BackupCatalog *catalog,
-                                                 const char *target, bool tested)
+                                                const char *target, bool tested)
 {
     for (size_t i = catalog->n_entry; i > 0; i--) {
         const Strongroom__BackupEntry *entry = catalog->entry[i - 1];
@@ -159,7 +160,7 @@ const Strongroom__BackupEntry *sr_backup_newest(const Strongroom__BackupCatalog 
 }
 
 bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__BackupClaim *claim,
-                          uint64_t now_ns, uint64_t ttl_ns)
+                           uint64_t now_ns, uint64_t ttl_ns)
 {
     if (claim == NULL) {
         *watch = (struct sr_backup_watch){0};
@@ -188,5 +189,6 @@ uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const c
 {
     const Strongroom__BackupChain *incremental =
         with_changes ? sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL) : NULL;
-    return sr_backup_audit_since(catalog, target, incremental == NULL ? 0 : incremental->until_revision);
+    return sr_backup_audit_since(catalog, target,
+                                 incremental == NULL ? 0 : incremental->until_revision);
 }

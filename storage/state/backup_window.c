@@ -31,10 +31,10 @@ static bool is_later(uint64_t ms, uint64_t than_ms)
     return ms > than_ms + CLOCK_SKEW_MAX_MS;
 }
 
-/* Whether the times of @completion contradict earlier backups. Whatever was completed earlier, or holds
- * fewer revisions, must have earlier times. */
+/* Whether the times of @completion contradict earlier backups. Whatever was completed earlier, or
+ * holds fewer revisions, must have earlier times. */
 static bool has_clock_conflict(const struct sr_catalog_builder *builder,
-                        const Strongroom__BackupComplete *completion)
+                               const Strongroom__BackupComplete *completion)
 {
     const Strongroom__BackupCatalog *catalog = &builder->catalog;
     for (size_t i = 0; i < catalog->n_chain; i++) {
@@ -50,7 +50,8 @@ static bool has_clock_conflict(const struct sr_catalog_builder *builder,
         const Strongroom__BackupEntry *entry = builder->entries[i];
         bool includes_it = entry->revision >= completion->until_revision;
         /* Of level 5, as members of a lower one must come to the same record. */
-        bool is_base = entry->newest_change_ms > 0 && entry->revision >= completion->since_revision &&
+        bool is_base = entry->newest_change_ms > 0 &&
+                       entry->revision >= completion->since_revision &&
                        entry->revision < completion->until_revision;
         if ((includes_it && is_later(completion->newest_change_ms, time_of(entry))) ||
             (is_base && is_later(time_of(entry), completion->newest_change_ms))) {
@@ -64,7 +65,8 @@ static bool has_clock_conflict(const struct sr_catalog_builder *builder,
 void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
                               const Strongroom__BackupComplete *completion)
 {
-    if (completion->keys.len > 0 && completion->until_revision > builder->catalog.clock_conflict_revision &&
+    if (completion->keys.len > 0 &&
+        completion->until_revision > builder->catalog.clock_conflict_revision &&
         has_clock_conflict(builder, completion)) {
         builder->catalog.clock_conflict_revision = completion->until_revision;
     }
@@ -74,10 +76,11 @@ void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
 
 /* Whether changes continue @entry without a gap: it lies between the first and the last of them. */
 static bool has_incrementals(const Strongroom__BackupChain *incremental,
-                        const Strongroom__BackupEntry *entry)
+                             const Strongroom__BackupEntry *entry)
 {
     return incremental != NULL && incremental->since_revision > 0 &&
-           entry->revision >= incremental->since_revision && entry->revision <= incremental->until_revision;
+           entry->revision >= incremental->since_revision &&
+           entry->revision <= incremental->until_revision;
 }
 
 static bool is_usable(const Strongroom__BackupEntry *entry, const char *target)
@@ -106,7 +109,7 @@ static bool has_reliable_time(const Strongroom__BackupCatalog *catalog, size_t a
  * has to end before the time of any snapshot behind its last revision. Returns the end, at most
  * @until_ms. */
 static uint64_t clamp_end_time(const Strongroom__BackupCatalog *catalog,
-                                  const struct sr_backup_window *window, uint64_t until_ms)
+                               const struct sr_backup_window *window, uint64_t until_ms)
 {
     for (size_t i = 0; i < catalog->n_entry; i++) {
         const Strongroom__BackupEntry *entry = catalog->entry[i];
@@ -120,8 +123,8 @@ static uint64_t clamp_end_time(const Strongroom__BackupCatalog *catalog,
 
 /* Set the times of the window. It starts at the first snapshot if the time of that one is certain.
  * Otherwise it starts at the next one, as the changes between them lead there whatever the clocks
- * said. @incremental continue the first snapshot; NULL: there are none. If they go on after the start,
- * but say an earlier time, no time is certain. */
+ * said. @incremental continue the first snapshot; NULL: there are none. If they go on after the
+ * start, but say an earlier time, no time is certain. */
 static void set_times(const Strongroom__BackupCatalog *catalog, size_t first,
                       const Strongroom__BackupChain *incremental, struct sr_backup_window *window)
 {
@@ -148,7 +151,8 @@ static void set_times(const Strongroom__BackupCatalog *catalog, size_t first,
 bool sr_backup_window(const Strongroom__BackupCatalog *catalog, const char *target,
                       struct sr_backup_window *ret)
 {
-    const Strongroom__BackupChain *incremental = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *incremental =
+        sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
     size_t first = catalog->n_entry;
     bool is_continued = false;
     for (size_t i = 0; i < catalog->n_entry && !is_continued; i++) {

@@ -36,20 +36,20 @@ int sr_store_catalog(struct sr_store *store, Strongroom__BackupCatalog **ret, st
 /* Any thread: a copy of the archive secret; release it with sr_backup_secret_free. SR_NOT_FOUND,
  * with a text, while there is no record. */
 int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,
-                            struct sr_err *err);
+                           struct sr_err *err);
 
 /* Find a claim, a chain or an entry. The result points into @catalog; NULL: there is none. @kind is
  * an enum sr_archive_kind. */
 const Strongroom__BackupClaim *sr_backup_claim(const Strongroom__BackupCatalog *catalog,
-                                                const char *target, uint32_t kind);
+                                               const char *target, uint32_t kind);
 const Strongroom__BackupChain *sr_backup_chain(const Strongroom__BackupCatalog *catalog,
-                                                const char *target, uint32_t kind);
+                                               const char *target, uint32_t kind);
 const Strongroom__BackupEntry *sr_backup_entry(const Strongroom__BackupCatalog *catalog,
-                                                const char *target, uint64_t sequence);
+                                               const char *target, uint64_t sequence);
 /* The id under which the objects for @target are stored there. That is @cluster_id, the cluster's
  * own, unless objects signed by another key were there first. */
 uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const char *target,
-                         uint64_t cluster_id);
+                             uint64_t cluster_id);
 /* What a target can restore without a gap, up to its newest backup. */
 struct sr_backup_window {
     const Strongroom__BackupEntry *first; /* the snapshot that the window starts with */
@@ -62,7 +62,7 @@ bool sr_backup_window(const Strongroom__BackupCatalog *catalog, const char *targ
                       struct sr_backup_window *ret);
 /* Whether @public_key is the cluster's signing key, or was before a member was removed. */
 bool sr_backup_is_own_signer(const Strongroom__BackupCatalog *catalog,
-                          const uint8_t public_key[SR_SIGNING_BYTES]);
+                             const uint8_t public_key[SR_SIGNING_BYTES]);
 /* Whether the cluster sealed the archive that begins with @head, with its current archive KEK or
  * with one from before a member was removed. See sr_archive_is_wrapped_by. */
 bool sr_backup_is_own_archive(const Strongroom__BackupCatalog *catalog, struct sr_bytes head);
@@ -70,14 +70,14 @@ bool sr_backup_is_own_archive(const Strongroom__BackupCatalog *catalog, struct s
  * and its signature alone can be trusted. Older entries are opened by people, with a recovery
  * key. */
 bool sr_backup_can_decrypt(const Strongroom__BackupCatalog *catalog,
-                        const Strongroom__BackupEntry *entry);
+                           const Strongroom__BackupEntry *entry);
 /* The revision up to which every target has everything. Later changes must still be backed up.
  * Targets that are more than a day behind the others do not count. INT64_MAX: nothing was backed up
  * yet. */
 int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog);
 /* The newest entry of @target; with @tested, the newest that a restore test has proven. */
 const Strongroom__BackupEntry *sr_backup_newest(const Strongroom__BackupCatalog *catalog,
-                                                 const char *target, bool tested);
+                                                const char *target, bool tested);
 
 /* Lets one node notice that a claim was abandoned. A node has one for each target and kind that it
  * watches. All zeros at first. */
@@ -90,7 +90,7 @@ struct sr_backup_watch {
  * Then it may be taken over, and (watch->number, watch->renewals) is the claim to replace. If the
  * claim's member has left the cluster, it may be taken over at once; the caller checks that. */
 bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__BackupClaim *claim,
-                          uint64_t now_ns, uint64_t ttl_ns);
+                           uint64_t now_ns, uint64_t ttl_ns);
 
 /* The entry of the audit log after which an incremental backup to @target begins, if it begins
  * after revision @since. */

@@ -27,8 +27,8 @@ unsigned sr_store_required_feature_level(struct sr_store *store);
 int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err);
 
 /* The feature level (proto/level.h) at which the cluster acts: the highest that all members of
- * @membership know. Members that have not joined yet do not count. 0: there is no record, or no member
- * has told its level. */
+ * @membership know. Members that have not joined yet do not count. 0: there is no record, or no
+ * member has told its level. */
 unsigned sr_cluster_feature_level(const Strongroom__Membership *membership);
 
 /* Whether @id belongs to a removed member, and so never comes back. */

@@ -12,7 +12,7 @@ static size_t find_alarm(const Strongroom__Membership *membership,
 {
     size_t at = 0;
     while (at < membership->n_alarms && (membership->alarms[at]->member_id != alarm->member_id ||
-                                     membership->alarms[at]->alarm != alarm->alarm)) {
+                                         membership->alarms[at]->alarm != alarm->alarm)) {
         at++;
     }
     return at;
@@ -29,12 +29,13 @@ bool sr_cluster_alarm_is_before(const Strongroom__AlarmInfo *a, const Strongroom
 }
 
 enum sr_api_error sr_cluster_raise_alarm(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmInfo *alarm)
+                                         const Strongroom__AlarmInfo *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
     }
-    if (alarm->member_id != 0 && sr_cluster_member(&builder->membership, alarm->member_id) == NULL) {
+    if (alarm->member_id != 0 &&
+        sr_cluster_member(&builder->membership, alarm->member_id) == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
     }
     if (find_alarm(&builder->membership, alarm) < builder->membership.n_alarms) {
@@ -55,7 +56,7 @@ enum sr_api_error sr_cluster_raise_alarm(struct sr_membership_builder *builder,
 }
 
 enum sr_api_error sr_cluster_clear_alarm(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmInfo *alarm)
+                                         const Strongroom__AlarmInfo *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;

@@ -23,7 +23,8 @@ struct list {
     size_t count;
 };
 
-static void describe(struct member_message *member_message, const Strongroom__MemberInfo *membership)
+static void describe(struct member_message *member_message,
+                     const Strongroom__MemberInfo *membership)
 {
     etcdserverpb__member__init(&member_message->member);
     (void)snprintf(member_message->peer_url, sizeof(member_message->peer_url), "https://%s",
@@ -55,7 +56,8 @@ static void append(struct sr_buf *body, const ProtobufCMessage *message)
     protobuf_c_message_pack(message, sr_buf_extend(body, size));
 }
 
-static void pack_add_response(const Strongroom__Membership *membership, uint64_t id, struct sr_buf *body)
+static void pack_add_response(const Strongroom__Membership *membership, uint64_t id,
+                              struct sr_buf *body)
 {
     struct list list;
     Etcdserverpb__MemberAddResponse response = ETCDSERVERPB__MEMBER_ADD_RESPONSE__INIT;
@@ -94,8 +96,8 @@ static void pack_alarm_response(const Strongroom__AlarmInfo *alarm, struct sr_bu
 }
 
 void sr_cluster_pack_response(const Strongroom__Membership *before,
-                       const Strongroom__Membership *membership,
-                       const Strongroom__ClusterChange *command, struct sr_buf *body)
+                              const Strongroom__Membership *membership,
+                              const Strongroom__ClusterChange *command, struct sr_buf *body)
 {
     switch (command->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:

@@ -24,7 +24,7 @@ static size_t find_member(const Strongroom__Membership *membership, uint64_t id)
 }
 
 const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
-                                                  uint64_t id)
+                                                uint64_t id)
 {
     size_t at = find_member(membership, id);
     return at < membership->n_members ? membership->members[at] : NULL;
@@ -86,7 +86,8 @@ static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
     return true;
 }
 
-static void insert_member(struct sr_membership_builder *builder, const Strongroom__MemberInfo *member)
+static void insert_member(struct sr_membership_builder *builder,
+                          const Strongroom__MemberInfo *member)
 {
     sr_check(builder->membership.n_members < SR_MEMBERS_MAX);
     size_t at = builder->membership.n_members++;
@@ -118,7 +119,7 @@ static bool is_valid_initial(const Strongroom__Membership *init)
 }
 
 static enum sr_api_error apply_init(struct sr_membership_builder *builder,
-                                     const Strongroom__Membership *init)
+                                    const Strongroom__Membership *init)
 {
     if (builder->membership.epoch > 0) {
         return SR_API_MEMBERSHIP_CHANGED;
@@ -135,7 +136,7 @@ static enum sr_api_error apply_init(struct sr_membership_builder *builder,
 }
 
 static enum sr_api_error apply_add(struct sr_membership_builder *builder,
-                                    const Strongroom__MemberInfo *member)
+                                   const Strongroom__MemberInfo *member)
 {
     const Strongroom__Membership *membership = &builder->membership;
     if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0) {
@@ -177,7 +178,8 @@ static void drop_alarms(struct sr_membership_builder *builder, uint64_t member_i
 static void record_removed(struct sr_membership_builder *builder, uint64_t id)
 {
     if (builder->membership.n_removed == SR_REMOVED_MAX) {
-        memmove(builder->removed, builder->removed + 1, sizeof(builder->removed) - sizeof(uint64_t));
+        memmove(builder->removed, builder->removed + 1,
+                sizeof(builder->removed) - sizeof(uint64_t));
         builder->membership.n_removed--;
     }
     builder->removed[builder->membership.n_removed++] = id;
@@ -221,7 +223,7 @@ static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uin
 }
 
 static enum sr_api_error apply_update(struct sr_membership_builder *builder,
-                                       const Strongroom__MemberAddress *to)
+                                      const Strongroom__MemberAddress *to)
 {
     if (!edit_member(builder, to->id)) {
         return SR_API_MEMBER_NOT_FOUND;
@@ -263,8 +265,8 @@ static bool same_urls(const Strongroom__MemberInfo *a, const Strongroom__MemberI
     return true;
 }
 
-/* Whether @reported speaks for another data directory than the member's. Such a directory does not know
- * what the member has promised to Raft. */
+/* Whether @reported speaks for another data directory than the member's. Such a directory does not
+ * know what the member has promised to Raft. */
 static bool is_other_directory(const Strongroom__MemberInfo *member,
                                const Strongroom__MemberInfo *reported)
 {
@@ -275,7 +277,7 @@ static bool is_other_directory(const Strongroom__MemberInfo *member,
 /* Take over what a node says about itself. Its name never changes, as its certificate has the same
  * name. */
 static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
-                                  const Strongroom__MemberInfo *reported)
+                                          const Strongroom__MemberInfo *reported)
 {
     Strongroom__MemberInfo *member = &builder->member;
     if (!sr_is_member(reported, false) || reported->feature_level == 0 ||
@@ -290,9 +292,9 @@ static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
     }
     bool is_first_publish = member->incarnation == 0 && reported->incarnation != 0;
     builder->changed = is_first_publish || strcmp(member->name, reported->name) != 0 ||
-                     strcmp(member->zone, reported->zone) != 0 ||
-                     member->feature_level != reported->feature_level || member->token_hash.len > 0 ||
-                     !same_urls(member, reported);
+                       strcmp(member->zone, reported->zone) != 0 ||
+                       member->feature_level != reported->feature_level ||
+                       member->token_hash.len > 0 || !same_urls(member, reported);
     member->name = reported->name;
     member->zone = reported->zone;
     member->n_client_urls = reported->n_client_urls;
@@ -304,9 +306,10 @@ static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
 }
 
 static enum sr_api_error apply_publish(struct sr_membership_builder *builder,
-                                        const Strongroom__MemberInfo *reported)
+                                       const Strongroom__MemberInfo *reported)
 {
-    return edit_member(builder, reported->id) ? apply_attributes(builder, reported) : SR_API_MEMBER_NOT_FOUND;
+    return edit_member(builder, reported->id) ? apply_attributes(builder, reported)
+                                              : SR_API_MEMBER_NOT_FOUND;
 }
 
 static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__MemberInfo *b)
@@ -318,7 +321,7 @@ static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__Member
 /* A node takes the place of an added member; only one can. Until it has published itself, it may
  * repeat this request, as the answer may have been lost. */
 static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
-                                      const Strongroom__MemberInfo *reported)
+                                     const Strongroom__MemberInfo *reported)
 {
     if (!edit_member(builder, reported->id)) {
         return SR_API_MEMBER_NOT_FOUND;
@@ -337,7 +340,7 @@ static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
 /* ---- All of it ---- */
 
 static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
-                                      const Strongroom__ClusterChange *command)
+                                          const Strongroom__ClusterChange *command)
 {
     switch (command->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
@@ -369,8 +372,8 @@ static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
 }
 
 enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
-                                    const Strongroom__ClusterChange *command, uint64_t index,
-                                    struct sr_buf *ret_packed)
+                                     const Strongroom__ClusterChange *command, uint64_t index,
+                                     struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
     if (command->expected_epoch != 0 && command->expected_epoch != membership->epoch) {

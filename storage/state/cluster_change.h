@@ -16,18 +16,18 @@
  * @ret_packed, which must be empty. It stays empty when nothing changes or when the result is an
  * error. */
 enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
-                                    const Strongroom__ClusterChange *command, uint64_t index,
-                                    struct sr_buf *ret_packed);
+                                     const Strongroom__ClusterChange *command, uint64_t index,
+                                     struct sr_buf *ret_packed);
 
 /* Append the answer to @command, packed without its header, to @body. It is etcd's message:
  * MemberAddResponse and the like, or an AlarmResponse with the alarm that was raised or cleared.
  * @before is the record before the change, @membership the one after it. */
 void sr_cluster_pack_response(const Strongroom__Membership *before,
-                       const Strongroom__Membership *membership,
-                       const Strongroom__ClusterChange *command, struct sr_buf *body);
+                              const Strongroom__Membership *membership,
+                              const Strongroom__ClusterChange *command, struct sr_buf *body);
 
 const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
-                                                  uint64_t id); /* NULL: none */
+                                                uint64_t id); /* NULL: none */
 
 /* Whether @membership is one that changes can produce: members and alarms are valid, in order and
  * without duplicates, there is a voter, and no list is too long. */

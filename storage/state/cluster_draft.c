@@ -14,8 +14,8 @@ static void copy_list(void *to, const void *from, size_t size)
     memmove(to, size > 0 ? from : to, size);
 }
 
-void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__Membership *membership,
-                           uint64_t index)
+void sr_membership_builder_init(struct sr_membership_builder *builder,
+                                const Strongroom__Membership *membership, uint64_t index)
 {
     sr_check(membership->n_members <= SR_MEMBERS_MAX && membership->n_removed <= SR_REMOVED_MAX &&
              membership->n_alarms <= SR_ALARMS_MAX && membership->n_leaving <= SR_MEMBERS_MAX);
@@ -24,10 +24,14 @@ void sr_membership_builder_init(struct sr_membership_builder *builder, const Str
     builder->membership.alarms = builder->alarms;
     builder->membership.removed = builder->removed;
     builder->membership.leaving = builder->leaving;
-    copy_list(builder->members, membership->members, membership->n_members * sizeof(builder->members[0]));
-    copy_list(builder->alarms, membership->alarms, membership->n_alarms * sizeof(builder->alarms[0]));
-    copy_list(builder->removed, membership->removed, membership->n_removed * sizeof(builder->removed[0]));
-    copy_list(builder->leaving, membership->leaving, membership->n_leaving * sizeof(builder->leaving[0]));
+    copy_list(builder->members, membership->members,
+              membership->n_members * sizeof(builder->members[0]));
+    copy_list(builder->alarms, membership->alarms,
+              membership->n_alarms * sizeof(builder->alarms[0]));
+    copy_list(builder->removed, membership->removed,
+              membership->n_removed * sizeof(builder->removed[0]));
+    copy_list(builder->leaving, membership->leaving,
+              membership->n_leaving * sizeof(builder->leaving[0]));
     strongroom__member_info__init(&builder->member);
     strongroom__alarm_info__init(&builder->alarm);
     builder->index = index;

@@ -26,15 +26,15 @@ struct sr_membership_builder {
     bool changed;
 };
 
-/* @membership must outlive @builder, and be within its bounds. @index is that of the log entry with the
- * change. */
-void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__Membership *membership,
-                           uint64_t index);
+/* @membership must outlive @builder, and be within its bounds. @index is that of the log entry with
+ * the change. */
+void sr_membership_builder_init(struct sr_membership_builder *builder,
+                                const Strongroom__Membership *membership, uint64_t index);
 
 /* Changes of the alarms (cluster_alarms.c). */
 enum sr_api_error sr_cluster_raise_alarm(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmInfo *alarm);
+                                         const Strongroom__AlarmInfo *alarm);
 enum sr_api_error sr_cluster_clear_alarm(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmInfo *alarm);
+                                         const Strongroom__AlarmInfo *alarm);
 
 #endif

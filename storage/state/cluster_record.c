@@ -63,9 +63,11 @@ static Strongroom__Membership *unpack_untrusted(struct sr_bytes packed)
     return membership;
 }
 
-int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
+int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record,
+                        struct sr_err *err)
 {
-    Strongroom__Membership *membership = unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
+    Strongroom__Membership *membership =
+        unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
     if (membership == NULL) {
         return sr_err_set(err, SR_CORRUPT, "cluster record: malformed");
     }
@@ -79,14 +81,16 @@ int sr_membership_check(const struct sr_store *store, struct sr_system_record *s
 void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record)
 {
     atomic_store(&store->alarms, system_record->cached[SR_CLUSTER_ALARMS]);
-    atomic_store(&store->lmdb.may_shorten, system_record->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
+    atomic_store(&store->lmdb.may_shorten,
+                 system_record->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
 }
 
 void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
 {
     Strongroom__Membership *membership = unpack_untrusted(packed);
     if (membership != NULL) {
-        atomic_store(&store->lmdb.may_shorten, sr_cluster_feature_level(membership) >= SR_FEATURE_LEVEL_SHORT);
+        atomic_store(&store->lmdb.may_shorten,
+                     sr_cluster_feature_level(membership) >= SR_FEATURE_LEVEL_SHORT);
         strongroom__membership__free_unpacked(membership, NULL);
     }
 }
@@ -94,7 +98,8 @@ void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
 /* ---- Apply ---- */
 
 /* The state hash covers how the system records changed. Also hash the ones that are in use now. */
-static int run_consistency_check(struct sr_store *store, struct sr_statehash *hash, struct sr_err *err)
+static int run_consistency_check(struct sr_store *store, struct sr_statehash *hash,
+                                 struct sr_err *err)
 {
     struct sr_store_check check = {.index = store->apply.applied_index + 1,
                                    .revision = store->apply.revision};
@@ -102,8 +107,9 @@ static int run_consistency_check(struct sr_store *store, struct sr_statehash *ha
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         const struct sr_system_record *system_record = store->system_records[id];
         if (system_record != NULL) {
-            sr_statehash_system_record(hash, store->record_types[id].event,
-                              (struct sr_bytes){system_record->packed, system_record->size});
+            sr_statehash_system_record(
+                hash, store->record_types[id].event,
+                (struct sr_bytes){system_record->packed, system_record->size});
         }
     }
     int status = sr_statehash_end(hash, check.hash, err);
@@ -116,8 +122,8 @@ static int run_consistency_check(struct sr_store *store, struct sr_statehash *ha
 }
 
 /* Store the new record and add it to the state hash. */
-static int install_membership(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
-                          struct sr_err *err)
+static int install_membership(struct sr_store *store, struct sr_statehash *hash,
+                              struct sr_bytes packed, struct sr_err *err)
 {
     struct sr_system_record *next = sr_system_record_new(packed, NULL);
     int status = sr_membership_check(store, next, err);
@@ -131,12 +137,12 @@ static int install_membership(struct sr_store *store, struct sr_statehash *hash,
 static Strongroom__Membership *unpack_membership(const struct sr_system_record *system_record)
 {
     return strongroom__membership__unpack(NULL, system_record == NULL ? 0 : system_record->size,
-                                              system_record == NULL ? NULL : system_record->packed);
+                                          system_record == NULL ? NULL : system_record->packed);
 }
 
 static int update_membership(struct sr_store *store, struct sr_statehash *hash,
-                         const Strongroom__ClusterChange *command, struct sr_reply *reply,
-                         enum sr_api_error *ret_error, struct sr_err *err)
+                             const Strongroom__ClusterChange *command, struct sr_reply *reply,
+                             enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_buf packed = {0};
     Strongroom__Membership *before = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
@@ -194,7 +200,8 @@ int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
     }
     bool is_check = command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
     int status = is_check ? run_consistency_check(store, hash, err) : SR_OK;
-    return status == SR_OK ? update_membership(store, hash, command, reply, ret_error, err) : status;
+    return status == SR_OK ? update_membership(store, hash, command, reply, ret_error, err)
+                           : status;
 }
 
 /* Whether @command adds to the state. As in etcd, a grant counts as a put. */
@@ -208,7 +215,7 @@ static bool has_put(const Strongroom__Command *command)
 }
 
 enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
-                                     const Strongroom__Command *command)
+                                          const Strongroom__Command *command)
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
     unsigned alarms = system_record == NULL ? 0 : system_record->cached[SR_CLUSTER_ALARMS];
@@ -234,7 +241,8 @@ unsigned sr_store_required_feature_level(struct sr_store *store)
         level = needs_trust(membership) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
     }
     strongroom__membership__free_unpacked(membership, NULL);
-    if (sr_store_audit_epoch(store) > 0 || atomic_load(&store->record_epochs[SR_SYSTEM_ERASURE]) > 0) {
+    if (sr_store_audit_epoch(store) > 0 ||
+        atomic_load(&store->record_epochs[SR_SYSTEM_ERASURE]) > 0) {
         return SR_FEATURE_LEVEL_AUDIT;
     }
     return sr_leases_granted(store) > 0 ? SR_FEATURE_LEVEL_LEASES : level;
@@ -272,7 +280,8 @@ unsigned sr_store_alarms(const struct sr_store *store)
 
 int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err)
 {
-    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
+    struct sr_system_record *system_record =
+        sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
     Strongroom__Membership *membership = unpack_membership(system_record);
     sr_system_record_unref(system_record);
     if (membership == NULL) {

@@ -12,12 +12,13 @@
 
 /* The facts that the part keeps ready. */
 enum {
-    SR_CLUSTER_ALARMS, /* SR_ALARM_*, for this member */
-    SR_CLUSTER_FEATURE_LEVEL   /* see sr_cluster_feature_level */
+    SR_CLUSTER_ALARMS,       /* SR_ALARM_*, for this member */
+    SR_CLUSTER_FEATURE_LEVEL /* see sr_cluster_feature_level */
 };
 
 /* For its row. */
-int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
+int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record,
+                        struct sr_err *err);
 void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record);
 /* @store is being filled from a snapshot with the record @packed, which it gets last. Store its
  * versions in the form of that record's feature level. Bytes that are no record change nothing. */
@@ -30,6 +31,6 @@ int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                      enum sr_api_error *ret_error, struct sr_err *err);
 /* Apply thread: whether an alarm forbids @command. SR_API_NONE, or the error to answer with. */
 enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
-                                     const Strongroom__Command *command);
+                                          const Strongroom__Command *command);
 
 #endif

@@ -172,8 +172,8 @@ static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compare
 }
 
 int sr_compares_step(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn,
-                      struct sr_view *view, int64_t revision, struct sr_work *work, bool *ret_hold,
-                      struct sr_err *err)
+                     struct sr_view *view, int64_t revision, struct sr_work *work, bool *ret_hold,
+                     struct sr_err *err)
 {
     bool hold = true;
     while (at->done < txn->n_compare && hold) {

@@ -18,8 +18,8 @@ struct sr_compares {
  * SR_AGAIN: there was not enough work left. Call again with more, and with a newer view if there is
  * one. */
 int sr_compares_step(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn,
-                      struct sr_view *view, int64_t revision, struct sr_work *work, bool *ret_hold,
-                      struct sr_err *err);
+                     struct sr_view *view, int64_t revision, struct sr_work *work, bool *ret_hold,
+                     struct sr_err *err);
 void sr_compares_close(struct sr_compares *at);
 
 #endif

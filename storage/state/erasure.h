@@ -15,8 +15,8 @@
 Strongroom__ErasureState *sr_store_erasure(struct sr_store *store);
 /* The same, with the point of the table and the applied index that belong to it. */
 Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
-                                               struct sr_subjects_point *ret_point,
-                                               uint64_t *ret_index);
+                                              struct sr_subjects_point *ret_point,
+                                              uint64_t *ret_index);
 void sr_erasure_free(Strongroom__ErasureState *state); /* NULL is fine */
 
 /* Whether @state is still that of the cluster that this one was made from. */
@@ -42,7 +42,7 @@ struct sr_key_holders {
     } list[SR_KEY_HOLDERS_MAX];
     size_t count;
     uint64_t on_members; /* erasures up to this number are done on all members */
-    uint64_t completed; /* and up to this one they are complete */
+    uint64_t completed;  /* and up to this one they are complete */
 };
 
 /* Find out how far the erasures of @state are. */

@@ -17,7 +17,8 @@ static void list_holders(struct erasure_builder *builder, const Strongroom__Eras
 {
     Strongroom__ErasureState *state = &builder->state;
     struct sr_system_record **system_records = builder->store->system_records;
-    sr_erasure_holders_of(system_records[SR_SYSTEM_MEMBERSHIP], system_records[SR_SYSTEM_CATALOG], old, &builder->holders);
+    sr_erasure_holders_of(system_records[SR_SYSTEM_MEMBERSHIP], system_records[SR_SYSTEM_CATALOG],
+                          old, &builder->holders);
     state->members = builder->members;
     state->targets = builder->targets;
     state->n_members = state->n_targets = 0;
@@ -35,7 +36,8 @@ static void list_holders(struct erasure_builder *builder, const Strongroom__Eras
     }
 }
 
-static struct erasure_builder *builder_of(struct sr_store *store, const Strongroom__ErasureState *old)
+static struct erasure_builder *builder_of(struct sr_store *store,
+                                          const Strongroom__ErasureState *old)
 {
     struct erasure_builder *builder = sr_zalloc(sizeof(*builder));
     builder->store = store;
@@ -161,7 +163,8 @@ static void schedule(struct erasure_builder *builder, uint64_t now_ms)
     }
 }
 
-static enum sr_api_error update_member(struct erasure_builder *builder, Strongroom__ErasureMember *member)
+static enum sr_api_error update_member(struct erasure_builder *builder,
+                                       Strongroom__ErasureMember *member)
 {
     for (size_t i = 0; i < builder->state.n_members; i++) {
         if (builder->members[i]->id == member->id && member->destroyed <= builder->state.erasures) {
@@ -172,12 +175,13 @@ static enum sr_api_error update_member(struct erasure_builder *builder, Strongro
     return SR_API_ERASURE_INVALID;
 }
 
-static enum sr_api_error update_target(struct erasure_builder *builder, Strongroom__ErasureTarget *target)
+static enum sr_api_error update_target(struct erasure_builder *builder,
+                                       Strongroom__ErasureTarget *target)
 {
     bool is_valid = target->destroyed <= builder->state.erasures &&
-                       target->confirmed <= target->destroyed &&
-                       target->key_epoch <= builder->state.key_epoch &&
-                       strlen(target->error) <= SR_ERASURE_TEXT_BYTES_MAX;
+                    target->confirmed <= target->destroyed &&
+                    target->key_epoch <= builder->state.key_epoch &&
+                    strlen(target->error) <= SR_ERASURE_TEXT_BYTES_MAX;
     for (size_t i = 0; is_valid && i < builder->state.n_targets; i++) {
         if (strcmp(builder->targets[i]->name, target->name) == 0) {
             builder->targets[i] = target;
@@ -187,7 +191,8 @@ static enum sr_api_error update_target(struct erasure_builder *builder, Strongro
     return SR_API_ERASURE_INVALID;
 }
 
-static enum sr_api_error complete(struct erasure_builder *builder, uint64_t number, uint64_t wall_ms)
+static enum sr_api_error complete(struct erasure_builder *builder, uint64_t number,
+                                  uint64_t wall_ms)
 {
     Strongroom__ErasureState *state = &builder->state;
     if (number <= state->completed || number > builder->holders.completed) {
@@ -212,7 +217,8 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     (void)strongroom__erasure_state__pack(
         &builder->state,
         sr_buf_extend(&packed, strongroom__erasure_state__get_packed_size(&builder->state)));
-    struct sr_system_record *system_record = sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    struct sr_system_record *system_record =
+        sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     sr_buf_close(&packed);
     int status = sr_erasure_state_check(store, system_record, err);
     if (status != SR_OK) {

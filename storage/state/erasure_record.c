@@ -62,14 +62,16 @@ static struct sr_hidden *list_hidden(const Strongroom__ErasureState *state)
     return hidden;
 }
 
-int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
+int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                           struct sr_err *err)
 {
     (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, (size_t)SR_UNPACK_BYTES_MAX);
     const Strongroom__ErasureState *state =
         (const Strongroom__ErasureState *)sr_message_unpack_known(
-            &strongroom__erasure_state__descriptor, &arena, system_record->packed, system_record->size, NULL);
+            &strongroom__erasure_state__descriptor, &arena, system_record->packed,
+            system_record->size, NULL);
     system_record->epoch = state != NULL && is_valid(state) ? state->epoch : 0;
     if (system_record->epoch > 0) {
         system_record->hidden = state->hidden_epoch > 0 ? list_hidden(state) : NULL;
@@ -79,11 +81,13 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
         }
     }
     sr_arena_close(&arena);
-    return system_record->epoch > 0 ? SR_OK
-                           : sr_err_set(err, SR_CORRUPT, "the record of erasures: malformed");
+    return system_record->epoch > 0
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "the record of erasures: malformed");
 }
 
-void sr_erasure_state_published(struct sr_store *store, const struct sr_system_record *system_record)
+void sr_erasure_state_published(struct sr_store *store,
+                                const struct sr_system_record *system_record)
 {
     sr_gauge_set(&store->metrics.hidden_subjects,
                  system_record->hidden == NULL ? 0 : (int64_t)system_record->hidden->count);
@@ -91,11 +95,13 @@ void sr_erasure_state_published(struct sr_store *store, const struct sr_system_r
     sr_gauge_set(&store->metrics.erasure_problems, system_record->cached[PROBLEMS]);
 }
 
-static void *unpack(const ProtobufCMessageDescriptor *descriptor, const struct sr_system_record *system_record)
+static void *unpack(const ProtobufCMessageDescriptor *descriptor,
+                    const struct sr_system_record *system_record)
 {
     void *state = system_record == NULL
-                       ? protobuf_c_message_unpack(descriptor, NULL, 0, NULL)
-                       : protobuf_c_message_unpack(descriptor, NULL, system_record->size, system_record->packed);
+                      ? protobuf_c_message_unpack(descriptor, NULL, 0, NULL)
+                      : protobuf_c_message_unpack(descriptor, NULL, system_record->size,
+                                                  system_record->packed);
     sr_check(state != NULL);
     return state;
 }
@@ -111,11 +117,12 @@ void sr_erasure_free(Strongroom__ErasureState *state)
 }
 
 Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
-                                               struct sr_subjects_point *ret_point,
-                                               uint64_t *ret_index)
+                                              struct sr_subjects_point *ret_point,
+                                              uint64_t *ret_index)
 {
     pthread_mutex_lock(&store->mutex);
-    struct sr_system_record *system_record = sr_system_record_ref(store->published_records[SR_SYSTEM_ERASURE]);
+    struct sr_system_record *system_record =
+        sr_system_record_ref(store->published_records[SR_SYSTEM_ERASURE]);
     *ret_point = store->published.subjects;
     *ret_index = store->published.applied_index;
     pthread_mutex_unlock(&store->mutex);
@@ -153,7 +160,8 @@ bool sr_erasure_has_pattern(const Strongroom__ErasureState *state, const char *t
     return false;
 }
 
-void sr_subject_patterns_update(struct sr_subject_patterns *patterns, const struct sr_system_record *system_record)
+void sr_subject_patterns_update(struct sr_subject_patterns *patterns,
+                                const struct sr_system_record *system_record)
 {
     if (system_record == NULL || system_record->epoch == patterns->epoch) {
         return;
@@ -219,7 +227,8 @@ static void add_holder(struct sr_key_holders *holders, const char *name, uint64_
     }
 }
 
-void sr_erasure_holders_of(const struct sr_system_record *cluster, const struct sr_system_record *backups,
+void sr_erasure_holders_of(const struct sr_system_record *cluster,
+                           const struct sr_system_record *backups,
                            const Strongroom__ErasureState *state, struct sr_key_holders *ret)
 {
     Strongroom__Membership *members = unpack(&strongroom__membership__descriptor, cluster);

@@ -24,18 +24,23 @@ struct sr_subject_patterns {
 };
 
 /* Bring @patterns to @system_record, which may be NULL. */
-void sr_subject_patterns_update(struct sr_subject_patterns *patterns, const struct sr_system_record *system_record);
+void sr_subject_patterns_update(struct sr_subject_patterns *patterns,
+                                const struct sr_system_record *system_record);
 /* The size of the subject of @key, by the patterns that held in @key_epoch. 0: it has none. */
 size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, struct sr_bytes key,
                                  uint32_t key_epoch);
 
 /* For its row. */
-int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
-void sr_erasure_state_published(struct sr_store *store, const struct sr_system_record *system_record);
-/* The record of @system_record, which was checked; NULL gives an empty one. Free it with sr_erasure_free. */
+int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                           struct sr_err *err);
+void sr_erasure_state_published(struct sr_store *store,
+                                const struct sr_system_record *system_record);
+/* The record of @system_record, which was checked; NULL gives an empty one. Free it with
+ * sr_erasure_free. */
 Strongroom__ErasureState *sr_erasure_unpack(const struct sr_system_record *system_record);
 /* As sr_erasure_holders, by these two parts, which may be NULL. */
-void sr_erasure_holders_of(const struct sr_system_record *cluster, const struct sr_system_record *backups,
+void sr_erasure_holders_of(const struct sr_system_record *cluster,
+                           const struct sr_system_record *backups,
                            const Strongroom__ErasureState *state, struct sr_key_holders *ret);
 
 /* Apply thread: execute @command, which was proposed at @wall_ms. Fails only if the store fails, or

@@ -53,7 +53,8 @@ static enum sr_api_error prepare(struct step *step)
             break;
         }
     }
-    return erasure_may_advance(step->builder, command->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
+    return erasure_may_advance(step->builder, command->random) ? SR_API_NONE
+                                                               : SR_API_ERASURE_INVALID;
 }
 
 static void reply_with(const struct step *step, unsigned field, const ProtobufCMessage *message)

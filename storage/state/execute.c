@@ -65,7 +65,9 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
 {
     struct sr_change change = sr_change_begin(store, store->apply_context->hash);
     int status = SR_OK;
-    change.touched = store->apply_context->audit.is_enabled ? &store->apply_context->audit.description.keys : NULL;
+    change.touched = store->apply_context->audit.is_enabled
+                         ? &store->apply_context->audit.description.keys
+                         : NULL;
     change.patterns = &store->apply_context->patterns;
     change.subjects_known = sr_subjects_are_known(store, command);
     switch (command->operation_case) {
@@ -91,15 +93,16 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
                                   &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_REVISION_TIME:
-        status = sr_revision_times_apply(store, store->apply_context->hash, command->revision_time, err);
+        status =
+            sr_revision_times_apply(store, store->apply_context->hash, command->revision_time, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         status = sr_cluster_apply(store, store->apply_context->hash, command->cluster, reply,
                                   &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        status =
-            sr_backup_apply(store, store->apply_context->hash, command->backup, &outcome->error, err);
+        status = sr_backup_apply(store, store->apply_context->hash, command->backup,
+                                 &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         status =
@@ -158,8 +161,8 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
 /* An answer may have records, so it belongs to its user. The first try may have come before that
  * was so, or before authentication was on. SR_NOT_FOUND: remember the answer under @ret_name. */
 static int find_original_result(struct sr_store *store, const Strongroom__Command *command,
-                             struct sr_request_name *ret_name, struct sr_outcome *outcome,
-                             struct sr_err *err)
+                                struct sr_request_name *ret_name, struct sr_outcome *outcome,
+                                struct sr_err *err)
 {
     int status = sr_request_name(command, "", ret_name, err);
     status = status == SR_OK
@@ -174,8 +177,9 @@ static int find_original_result(struct sr_store *store, const Strongroom__Comman
     if (cluster != NULL && cluster->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
         *ret_name = user_name;
     }
-    return status == SR_OK ? sr_requests_find(store, &user_name, command->request_digest, outcome, err)
-                           : status;
+    return status == SR_OK
+               ? sr_requests_find(store, &user_name, command->request_digest, outcome, err)
+               : status;
 }
 
 int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
@@ -231,7 +235,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
      * So this outcome is not remembered. */
     if (status == SR_OK && has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED) {
         status = sr_subject_result_store(store, &name, command->request_digest, outcome,
-                                            reply.too_large, &subjects, err);
+                                         reply.too_large, &subjects, err);
     }
     sr_buf_close(&subjects);
     if (status == SR_OK && reply.too_large) {

@@ -26,7 +26,7 @@ bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision)
 }
 
 struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
-                             const struct sr_interval *interval)
+                                         const struct sr_interval *interval)
 {
     struct sr_event_iter *iter = sr_alloc(sizeof(*iter));
     iter->decrypted = (struct sr_buf){0};
@@ -70,7 +70,8 @@ static bool prepare_event(struct sr_event_iter *iter)
     return events->version.mod_revision == hidden->revision;
 }
 
-int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch_event *ret, struct sr_err *err)
+int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch_event *ret,
+                       struct sr_err *err)
 {
     struct sr_work left = {.left = *work};
     int status = sr_events_next(&iter->events, &left, err);
@@ -79,8 +80,8 @@ int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch
     }
     *work = left.left;
     *ret = (struct sr_watch_event){.revision = iter->events.version.mod_revision,
-                                  .key = iter->events.key,
-                                  .is_delete = iter->events.version.tombstone};
+                                   .key = iter->events.key,
+                                   .is_delete = iter->events.version.tombstone};
     return status;
 }
 
@@ -107,7 +108,8 @@ static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr
     return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
 }
 
-int sr_event_iter_pack(struct sr_event_iter *iter, struct sr_buf *buf, bool with_previous, struct sr_err *err)
+int sr_event_iter_pack(struct sr_event_iter *iter, struct sr_buf *buf, bool with_previous,
+                       struct sr_err *err)
 {
     struct sr_events *events = &iter->events;
     size_t before = buf->size;

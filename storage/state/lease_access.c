@@ -38,17 +38,17 @@ static int check_lease(struct access_check *access_check, int64_t lease, struct 
     int status = sr_lease_search_step(&search, access_check->view, SIZE_MAX, err);
     if (status == SR_OK) {
         access_check->is_denied = !sr_lease_keys_permitted(&search.names, access_check->access,
-                                                        access_check->user, SR_RIGHT_WRITE);
+                                                           access_check->user, SR_RIGHT_WRITE);
     }
     sr_lease_search_close(&search);
     return status;
 }
 
 static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
-                   struct sr_err *err);
+                     struct sr_err *err);
 
-static int check_ops(struct access_check *access_check, Etcdserverpb__RequestOp *const *ops, size_t count,
-                   struct sr_err *err)
+static int check_ops(struct access_check *access_check, Etcdserverpb__RequestOp *const *ops,
+                     size_t count, struct sr_err *err)
 {
     int status = SR_OK;
     for (size_t i = 0; status == SR_OK && i < count; i++) {
@@ -62,7 +62,7 @@ static int check_ops(struct access_check *access_check, Etcdserverpb__RequestOp 
 }
 
 static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
-                   struct sr_err *err)
+                     struct sr_err *err)
 {
     int status = check_ops(access_check, txn->success, txn->n_success, err);
     return status == SR_OK ? check_ops(access_check, txn->failure, txn->n_failure, err) : status;

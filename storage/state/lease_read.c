@@ -61,7 +61,8 @@ void sr_lease_read_pack(const struct sr_lease_read *read, struct sr_buf *body)
     int64_t ttl = -1;
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_ID), read->search.lease);
     if (read->lease.id != 0) {
-        ttl = read->remaining_ms == SR_LEASE_UNKNOWN ? read->lease.ttl : (int64_t)(read->remaining_ms / 1000);
+        ttl = read->remaining_ms == SR_LEASE_UNKNOWN ? read->lease.ttl
+                                                     : (int64_t)(read->remaining_ms / 1000);
     }
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_TTL), ttl);
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_GRANTED_TTL), read->lease.ttl);

@@ -127,7 +127,8 @@ static int reject_range(enum sr_api_error error, enum sr_api_error *ret_error, s
     return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
 }
 
-static bool passes_filters(const Etcdserverpb__RangeRequest *request, const struct sr_version *version)
+static bool passes_filters(const Etcdserverpb__RangeRequest *request,
+                           const struct sr_version *version)
 {
     return (request->max_mod_revision == 0 || version->mod_revision <= request->max_mod_revision) &&
            (request->min_mod_revision == 0 || version->mod_revision >= request->min_mod_revision) &&
@@ -160,7 +161,7 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
 }
 
 static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
-                 struct sr_err *err)
+                  struct sr_err *err)
 {
     range->must_restart |= range->hidden_epoch != sr_view_hidden_epoch(view) &&
                            range->request->revision <= 0 && range->restarts < RESTARTS_MAX;
@@ -220,8 +221,8 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
 
 /* One candidate. */
 static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr_bytes key,
-                          const struct sr_version *version, struct sr_work *work,
-                          enum sr_api_error *ret_error, struct sr_err *err)
+                         const struct sr_version *version, struct sr_work *work,
+                         enum sr_api_error *ret_error, struct sr_err *err)
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     int found = sr_view_check_erased(view, key, version, range->revision, work, err);
@@ -347,7 +348,7 @@ static void finish_range(struct sr_range *range)
 }
 
 int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_work *work,
-                   enum sr_api_error *ret_error, struct sr_err *err)
+                      enum sr_api_error *ret_error, struct sr_err *err)
 {
     sr_check(work->left > 0 && range->phase != PHASE_DONE && range->chunk.size == 0);
     int status = range->phase == PHASE_START ? start(range, view, ret_error, err)

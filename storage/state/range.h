@@ -14,7 +14,7 @@ struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int6
                                  struct sr_buf *body, size_t bytes_max);
 /* As sr_range_step, but @work may be shared with other ranges. */
 int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_work *work,
-                   enum sr_api_error *ret_error, struct sr_err *err);
+                      enum sr_api_error *ret_error, struct sr_err *err);
 
 /* Read a single key. SR_NOT_FOUND also for an empty key or one that is too long to be stored. */
 int sr_range_get(struct sr_view *view, struct sr_bytes key, int64_t revision,

@@ -20,7 +20,7 @@
 #define RUN_ITEMS ((size_t)4096)
 
 struct item {
-    int64_t number; /* what it is sorted by, unless by key or value */
+    int64_t number;    /* what it is sorted by, unless by key or value */
     uint64_t position; /* in key order */
     uint32_t key_size;
     uint32_t value_size; /* kept only for sorting by it */
@@ -47,7 +47,7 @@ struct sr_range_sorter {
     size_t held_bytes;
     uint64_t seen;
     uint64_t returned;
-    bool finished;      /* the runs are a heap */
+    bool finished;        /* the runs are a heap */
     struct item *current; /* the item taken last, whose key the caller still uses */
     struct sr_buf value;
 };
@@ -139,7 +139,8 @@ static struct item **head(const struct sr_range_sorter *sorter, size_t position)
     return &sorter->runs[position].items[sorter->runs[position].taken];
 }
 
-/* Restore the heap: move the run at @position down until the first run has the smallest item again. */
+/* Restore the heap: move the run at @position down until the first run has the smallest item again.
+ */
 static void sift_down(struct sr_range_sorter *sorter, size_t position)
 {
     for (;;) {
@@ -271,7 +272,8 @@ bool sr_range_sorter_next(struct sr_range_sorter *sorter, struct sr_bytes *ret_k
     if (sorter->current != NULL) {
         drop(sorter, sorter->current);
     }
-    sorter->current = limit > 0 && sorter->returned == (uint64_t)limit ? NULL : pop_smallest(sorter);
+    sorter->current =
+        limit > 0 && sorter->returned == (uint64_t)limit ? NULL : pop_smallest(sorter);
     if (sorter->current == NULL) {
         return false;
     }

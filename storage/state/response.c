@@ -124,7 +124,7 @@ static void put_until_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key
 }
 
 static int put_decrypted(struct sr_buf *buf, uint8_t tag, struct sr_view *view, struct sr_bytes key,
-                      struct sr_version version, struct sr_err *err)
+                         struct sr_version version, struct sr_err *err)
 {
     struct sr_buf value = {0};
     int status = sr_view_response_value(view, key, &version, &value, err);

@@ -110,7 +110,8 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         value = (struct sr_bytes){kept.data, kept.size};
     }
     if (status == SR_OK) {
-        bool encrypted = request->ignore_value ? old.encrypted : sr_subject_register_put(change, key, value);
+        bool encrypted =
+            request->ignore_value ? old.encrypted : sr_subject_register_put(change, key, value);
         add_event(change, key, value,
                   (struct sr_version){.create_revision = old.create_revision,
                                       .encrypted = encrypted,

@@ -40,19 +40,22 @@ int64_t sr_revision_at_time(struct sr_store *store, uint64_t time_ms)
 }
 
 /* Whether a sample may follow the first @count samples of @record. */
-static bool may_follow(const struct sr_system_record *record, size_t count, uint64_t time_ms, int64_t revision)
+static bool may_follow(const struct sr_system_record *record, size_t count, uint64_t time_ms,
+                       int64_t revision)
 {
     return time_ms < TIME_MS_MAX && revision > 0 &&
            (count == 0 ||
             (time_ms > time_of(record, count - 1) && revision > revision_of(record, count - 1)));
 }
 
-int sr_revision_times_check(const struct sr_store *store, struct sr_system_record *record, struct sr_err *err)
+int sr_revision_times_check(const struct sr_store *store, struct sr_system_record *record,
+                            struct sr_err *err)
 {
     (void)store;
-    bool is_valid = record->size > EPOCH_BYTES && (record->size - EPOCH_BYTES) % SAMPLE_BYTES == 0 &&
-                    count_samples(record) <= SR_REVISION_TIMES_MAX && sr_get_u64(record->packed) > 0 &&
-                    sr_get_u64(record->packed) <= INT64_MAX;
+    bool is_valid = record->size > EPOCH_BYTES &&
+                    (record->size - EPOCH_BYTES) % SAMPLE_BYTES == 0 &&
+                    count_samples(record) <= SR_REVISION_TIMES_MAX &&
+                    sr_get_u64(record->packed) > 0 && sr_get_u64(record->packed) <= INT64_MAX;
     for (size_t i = 0; is_valid && i < count_samples(record); i++) {
         is_valid = may_follow(record, i, time_of(record, i), revision_of(record, i));
     }
@@ -70,7 +73,8 @@ static size_t least_useful(const struct sr_system_record *record, uint64_t now_m
     uint64_t best_ratio = UINT64_MAX;
     for (size_t i = 1; i + 1 < count_samples(record); i++) {
         uint64_t before_ms = time_of(record, i - 1);
-        uint64_t ratio = ((time_of(record, i + 1) - before_ms) << RATIO_BITS) / (now_ms - before_ms);
+        uint64_t ratio =
+            ((time_of(record, i + 1) - before_ms) << RATIO_BITS) / (now_ms - before_ms);
         if (ratio < best_ratio) {
             best = i;
             best_ratio = ratio;
@@ -104,7 +108,8 @@ int sr_revision_times_apply(struct sr_store *store, struct sr_statehash *hash,
     }
     sr_buf_append_u64(&packed, sample->time_ms);
     sr_buf_append_u64(&packed, (uint64_t)sample->revision);
-    struct sr_system_record *next = sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    struct sr_system_record *next =
+        sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     sr_buf_close(&packed);
     next->epoch = epoch;
     return sr_system_record_install(store, hash, SR_SYSTEM_REVISION_TIMES, next, err);

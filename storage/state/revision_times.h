@@ -27,6 +27,7 @@ int sr_revision_times_apply(struct sr_store *store, struct sr_statehash *hash,
                             const Strongroom__RevisionTime *sample, struct sr_err *err);
 
 /* See struct sr_system_record_type. */
-int sr_revision_times_check(const struct sr_store *store, struct sr_system_record *record, struct sr_err *err);
+int sr_revision_times_check(const struct sr_store *store, struct sr_system_record *record,
+                            struct sr_err *err);
 
 #endif

@@ -18,8 +18,8 @@
 
 /* End the sessions that @is_expired says. Returns whether there were any. */
 static bool remove_sessions(Strongroom__SessionState *record,
-                         bool (*is_expired)(const Strongroom__Session *session, const void *arg),
-                         const void *arg)
+                            bool (*is_expired)(const Strongroom__Session *session, const void *arg),
+                            const void *arg)
 {
     size_t kept = 0;
     for (size_t i = 0; i < record->n_sessions; i++) {
@@ -93,8 +93,8 @@ static bool is_locked(const Strongroom__SessionState *record, const Strongroom__
 }
 
 static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState *record,
-                                const Strongroom__AuthState *users,
-                                const Strongroom__Login *login, uint64_t wall_ms)
+                                const Strongroom__AuthState *users, const Strongroom__Login *login,
+                                uint64_t wall_ms)
 {
     bool found = false;
     size_t at = sr_users_find(users, login->user, &found);
@@ -110,8 +110,9 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
     }
     if (users->policy != NULL) {
         uint64_t earliest_ms = time_since(login->clock_lead_ms, wall_ms);
-        (void)remove_sessions(record, is_long_expired,
-                           &(struct expiry_check){.rules = users->policy, .wall_ms = earliest_ms});
+        (void)remove_sessions(
+            record, is_long_expired,
+            &(struct expiry_check){.rules = users->policy, .wall_ms = earliest_ms});
     }
     evict_oldest_session(record, login->user);
     Strongroom__Session *session = sr_arena_alloc(arena, sizeof(*session));
@@ -176,7 +177,7 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *recor
     size_t at = find_failed(record, user);
     uint32_t count = at < record->n_failed ? record->failed[at]->count : 0;
     bool is_expired = at < record->n_failed &&
-                   time_since(record->failed[at]->last_ms, wall_ms) > rules->lockout_duration_ms;
+                      time_since(record->failed[at]->last_ms, wall_ms) > rules->lockout_duration_ms;
     if (count >= rules->max_login_attempts && !is_expired) {
         return false;
     }
@@ -212,9 +213,9 @@ static const char *invalidated_user(const Strongroom__AuthChange *command)
 }
 
 enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
-                                     const Strongroom__AuthState *users,
-                                     const Strongroom__AuthChange *command, uint64_t wall_ms,
-                                     bool *ret_changed)
+                                      const Strongroom__AuthState *users,
+                                      const Strongroom__AuthChange *command, uint64_t wall_ms,
+                                      bool *ret_changed)
 {
     enum sr_api_error error = SR_API_NONE;
     const char *user = invalidated_user(command);

@@ -64,8 +64,8 @@ static struct sr_aead *aead_of(uint8_t key[SR_KEY_BYTES], const uint8_t salt[SR_
     return aead;
 }
 
-static int encrypt_result(struct sr_store *store, struct sr_bytes result, const struct sr_buf *subjects,
-                       struct sr_buf *out, struct sr_err *err)
+static int encrypt_result(struct sr_store *store, struct sr_bytes result,
+                          const struct sr_buf *subjects, struct sr_buf *out, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t salt[SR_SALT_BYTES];
@@ -87,14 +87,14 @@ static int encrypt_result(struct sr_store *store, struct sr_bytes result, const 
     sr_buf_append(out, salt, sizeof(salt));
     struct sr_aead *aead = aead_of(key, salt);
     status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, result.data, result.size,
-                     sr_buf_extend(out, result.size + SR_AEAD_TAG_BYTES), err);
+                             sr_buf_extend(out, result.size + SR_AEAD_TAG_BYTES), err);
     sr_aead_free(aead);
     return status;
 }
 
 int sr_subject_result_store(struct sr_store *store, const struct sr_request_name *name,
-                               uint64_t digest, const struct sr_outcome *outcome, bool without_body,
-                               const struct sr_buf *subjects, struct sr_err *err)
+                            uint64_t digest, const struct sr_outcome *outcome, bool without_body,
+                            const struct sr_buf *subjects, struct sr_err *err)
 {
     struct sr_bytes result = {outcome->body.data, outcome->body.size};
     if (subjects->size == 0 || result.size == 0 ||
@@ -111,7 +111,8 @@ int sr_subject_result_store(struct sr_store *store, const struct sr_request_name
     return status;
 }
 
-int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err)
+int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome,
+                              struct sr_err *err)
 {
     struct sr_buf *body = &outcome->body;
     if (body->size == 0 || body->data[0] != 0) {
@@ -126,7 +127,7 @@ int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome
         sr_buf_consume(body, reader.offset + SR_SALT_BYTES);
         body->size -= SR_AEAD_TAG_BYTES;
         status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, body->data, body->size,
-                           body->data, err);
+                                 body->data, err);
         sr_aead_free(aead);
     }
     sr_secret_wipe(key, sizeof(key));

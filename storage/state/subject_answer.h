@@ -16,10 +16,11 @@
 /* As sr_requests_add. @subjects has the struct sr_subject of the values in the answer. SR_CRYPTO.
  */
 int sr_subject_result_store(struct sr_store *store, const struct sr_request_name *name,
-                               uint64_t digest, const struct sr_outcome *outcome, bool without_body,
-                               const struct sr_buf *subjects, struct sr_err *err);
+                            uint64_t digest, const struct sr_outcome *outcome, bool without_body,
+                            const struct sr_buf *subjects, struct sr_err *err);
 /* Open the remembered @outcome if it is sealed. Without its keys, or while one of its
  * subjects is hidden, it becomes RESULT_NOT_STORED. SR_CRYPTO. */
-int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err);
+int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome,
+                              struct sr_err *err);
 
 #endif

@@ -94,8 +94,9 @@ void sr_subject_encryptor_free(struct sr_subject_encryptor *encryptor)
 
 bool sr_subject_encryptor_prefetch(struct sr_subject_encryptor *encryptor, struct sr_bytes key)
 {
-    size_t size =
-        encryptor->cipher == NULL ? 0 : sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
+    size_t size = encryptor->cipher == NULL
+                      ? 0
+                      : sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
     if (size > 0) {
         sr_subject_prefetch(encryptor->cipher, (struct sr_bytes){key.data, size});
     }
@@ -113,7 +114,7 @@ static bool is_configured(const struct sr_subject_encryptor *encryptor, struct s
 }
 
 static enum sr_api_error encrypt_value(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
-                                    bool is_put)
+                                       bool is_put)
 {
     struct sr_subject_encryptor *encryptor = arg;
     Strongroom__Command *command = encryptor->command;
@@ -133,7 +134,8 @@ static enum sr_api_error encrypt_value(void *arg, struct sr_bytes key, ProtobufC
     if (encrypted.data == NULL) {
         return SR_API_TOO_MANY_REQUESTS;
     }
-    if (!sr_subject_encrypt(encryptor->cipher, key, subject_size, sr_bytes_from(*value), encrypted.data) &&
+    if (!sr_subject_encrypt(encryptor->cipher, key, subject_size, sr_bytes_from(*value),
+                            encrypted.data) &&
         is_put) {
         command->subjects_known = false;
     }
@@ -142,12 +144,14 @@ static enum sr_api_error encrypt_value(void *arg, struct sr_bytes key, ProtobufC
 }
 
 enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryptor,
-                                          Strongroom__Command *command, char *const *configured,
-                                          size_t count)
+                                             Strongroom__Command *command, char *const *configured,
+                                             size_t count)
 {
     /* The epoch is taken before any key. If apply is still in it, no key has changed. */
-    if (atomic_load(&encryptor->store->record_epochs[SR_SYSTEM_ERASURE]) != encryptor->patterns.epoch) {
-        struct sr_system_record *system_record = sr_system_record_published(encryptor->store, SR_SYSTEM_ERASURE);
+    if (atomic_load(&encryptor->store->record_epochs[SR_SYSTEM_ERASURE]) !=
+        encryptor->patterns.epoch) {
+        struct sr_system_record *system_record =
+            sr_system_record_published(encryptor->store, SR_SYSTEM_ERASURE);
         sr_subject_patterns_update(&encryptor->patterns, system_record);
         sr_system_record_unref(system_record);
     }

@@ -20,15 +20,16 @@
 struct sr_subject_encryptor;
 
 struct sr_subject_encryptor *sr_subject_encryptor_new(struct sr_store *store);
-void sr_subject_encryptor_free(struct sr_subject_encryptor *encryptor); /* before its store; NULL is fine */
+void sr_subject_encryptor_free(
+    struct sr_subject_encryptor *encryptor); /* before its store; NULL is fine */
 /* A value of @key will be sealed soon. False: it has no subject, as far as @encryptor knows. */
 bool sr_subject_encryptor_prefetch(struct sr_subject_encryptor *encryptor, struct sr_bytes key);
 /* Seal the values of @command, which is complete otherwise. They are valid until the next call.
  * SUBJECTS_UNKNOWN: a key matches one of the @count patterns in @configured, but none of the
  * cluster's. TOO_MANY_REQUESTS: memory is short. */
 enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryptor,
-                                          Strongroom__Command *command, char *const *configured,
-                                          size_t count);
+                                             Strongroom__Command *command, char *const *configured,
+                                             size_t count);
 
 /* ---- The apply thread ---- */
 

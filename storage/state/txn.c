@@ -110,8 +110,9 @@ static int check_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
 /* Begin a nested response. Its header will have a revision only. */
 static size_t begin_response(struct run *run, uint8_t kind)
 {
-    return sr_reply_is_open(run->reply) ? sr_response_begin(&run->reply->buf, SR_RESPONSE_BYTES(kind))
-                                     : 0;
+    return sr_reply_is_open(run->reply)
+               ? sr_response_begin(&run->reply->buf, SR_RESPONSE_BYTES(kind))
+               : 0;
 }
 
 static void add_header(struct run *run)

@@ -120,7 +120,7 @@ static bool is_deleted_again(struct sr_txn_path *path, const struct sr_interval 
 }
 
 static int estimate_op(const struct estimator *at, const Etcdserverpb__RequestOp *op,
-                    struct sr_err *err)
+                       struct sr_err *err)
 {
     struct sr_interval interval = {0};
     bool with_values = false;
@@ -172,7 +172,7 @@ static int estimate(struct estimator *at, const Etcdserverpb__TxnRequest *txn, s
 }
 
 int sr_txn_path_estimate(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
-                      struct sr_view *view, struct sr_work *work, struct sr_err *err)
+                         struct sr_view *view, struct sr_work *work, struct sr_err *err)
 {
     struct estimator at = {.path = path, .view = view, .work = work};
     path->offset = 0;

@@ -41,7 +41,7 @@ int sr_txn_path_decide(struct sr_txn_path *path, const Etcdserverpb__TxnRequest 
 /* Subtract from @work the names that the operations on the path look at. Deletes count only where
  * they overlap an earlier one: otherwise each key is deleted only once. Returns as above. */
 int sr_txn_path_estimate(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
-                      struct sr_view *view, struct sr_work *work, struct sr_err *err);
+                         struct sr_view *view, struct sr_work *work, struct sr_err *err);
 /* Whether the compares of the next transaction hold. Set offset to 0 to walk from the beginning. */
 bool sr_txn_path_next(struct sr_txn_path *path);
 void sr_txn_path_close(struct sr_txn_path *path);

@@ -71,8 +71,8 @@ void sr_txn_read_free(struct sr_txn_read *read)
 }
 
 /* Start, or check that compaction has not removed what is read. */
-static int start_or_restart(struct sr_txn_read *read, struct sr_view *view, enum sr_api_error *ret_error,
-                 struct sr_err *err)
+static int start_or_restart(struct sr_txn_read *read, struct sr_view *view,
+                            enum sr_api_error *ret_error, struct sr_err *err)
 {
     if (read->revision != 0 && read->oldest < sr_view_compact_revision(view)) {
         if (read->restarts == RESTARTS_MAX) {
@@ -230,7 +230,7 @@ static bool begin_memory_pass(struct sr_txn_cost *cost)
 }
 
 int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work_max,
-                       enum sr_api_error *ret_error, struct sr_err *err)
+                     enum sr_api_error *ret_error, struct sr_err *err)
 {
     size_t granted = work_max < cost->left ? work_max : cost->left;
     struct sr_work work = {.left = granted, .compacted = sr_view_compact_revision(view)};

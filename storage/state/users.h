@@ -30,7 +30,8 @@ void sr_access_free(struct sr_access *access); /* NULL is fine */
 /* Take over what @store has published. Returns whether users, roles or permissions have changed. */
 bool sr_access_refresh(struct sr_access *access, struct sr_store *store);
 /* The same with these versions. They may be NULL, and must be valid. */
-bool sr_access_update(struct sr_access *access, struct sr_system_record *users, struct sr_system_record *sessions);
+bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
+                      struct sr_system_record *sessions);
 
 /* What the functions below return is valid until the next call of the two above. */
 

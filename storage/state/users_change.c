@@ -158,8 +158,8 @@ static enum sr_api_error revoke_role(const Strongroom__AuthState *record,
 
 /* ---- Roles ---- */
 
-static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__AuthState *record,
-                                  char *name, bool *ret_changed)
+static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__AuthState *record, char *name,
+                                  bool *ret_changed)
 {
     bool found = false;
     size_t at = sr_users_find_role(record, name, &found);
@@ -282,8 +282,10 @@ revoke_permission(const Strongroom__AuthState *record,
 bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b)
 {
     return a != NULL && b != NULL && a->password_min_length == b->password_min_length &&
-           a->password_min_classes == b->password_min_classes && a->max_login_attempts == b->max_login_attempts &&
-           a->lockout_duration_ms == b->lockout_duration_ms && a->token_idle_timeout_ms == b->token_idle_timeout_ms &&
+           a->password_min_classes == b->password_min_classes &&
+           a->max_login_attempts == b->max_login_attempts &&
+           a->lockout_duration_ms == b->lockout_duration_ms &&
+           a->token_idle_timeout_ms == b->token_idle_timeout_ms &&
            a->token_max_age_ms == b->token_max_age_ms && a->required == b->required;
 }
 
@@ -326,7 +328,7 @@ static enum sr_api_error disable(Strongroom__AuthState *record, bool *ret_change
 }
 
 static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState *record,
-                                    const Strongroom__AuthChange *command, bool *ret_changed)
+                                  const Strongroom__AuthChange *command, bool *ret_changed)
 {
     switch (command->change_case) {
     case STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE:
@@ -359,7 +361,7 @@ static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState 
 }
 
 enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
-                                  const Strongroom__AuthChange *command, bool *ret_changed)
+                                   const Strongroom__AuthChange *command, bool *ret_changed)
 {
     record->revision = record->epoch == 0 ? 1 : record->revision;
     *ret_changed = false;

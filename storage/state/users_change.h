@@ -17,14 +17,14 @@
  * revision may have. Returns the error for the client, as etcd does, and then nothing has changed.
  */
 enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
-                                  const Strongroom__AuthChange *command, bool *ret_changed);
+                                   const Strongroom__AuthChange *command, bool *ret_changed);
 
 /* The same for the sessions. @users is the record after @command, @wall_ms the date of the
  * command. */
 enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
-                                     const Strongroom__AuthState *users,
-                                     const Strongroom__AuthChange *command, uint64_t wall_ms,
-                                     bool *ret_changed);
+                                      const Strongroom__AuthState *users,
+                                      const Strongroom__AuthChange *command, uint64_t wall_ms,
+                                      bool *ret_changed);
 
 /* The place of @name among the users or roles of @record, or where it belongs. *ret_found: it is
  * there. */

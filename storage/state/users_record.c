@@ -13,13 +13,14 @@
 #include "proto/message.h"
 #include "storage/state/users_change.h"
 
-/* Unpack the record of @system_record into @arena. NULL: it is no such record. Without a part, the record is
- * empty. */
+/* Unpack the record of @system_record into @arena. NULL: it is no such record. Without a part, the
+ * record is empty. */
 static void *unpack_record(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
                            const struct sr_system_record *system_record)
 {
-    struct sr_bytes packed =
-        system_record == NULL ? sr_bytes_of("") : (struct sr_bytes){system_record->packed, system_record->size};
+    struct sr_bytes packed = system_record == NULL
+                                 ? sr_bytes_of("")
+                                 : (struct sr_bytes){system_record->packed, system_record->size};
     return sr_message_unpack_known(descriptor, arena, packed.data, packed.size, NULL);
 }
 
@@ -51,7 +52,8 @@ static bool is_sessions_record(const Strongroom__SessionState *record)
     return record->epoch > 0;
 }
 
-int sr_users_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
+int sr_users_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                         struct sr_err *err)
 {
     (void)store;
     struct sr_arena arena;
@@ -69,7 +71,8 @@ int sr_users_state_check(const struct sr_store *store, struct sr_system_record *
     return status;
 }
 
-int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
+int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                            struct sr_err *err)
 {
     (void)store;
     struct sr_arena arena;
@@ -93,7 +96,8 @@ static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t ep
     struct sr_buf packed = {0};
     size_t size = protobuf_c_message_get_packed_size(record);
     (void)protobuf_c_message_pack(record, sr_buf_extend(&packed, size));
-    struct sr_system_record *system_record = sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    struct sr_system_record *system_record =
+        sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     system_record->epoch = epoch;
     sr_buf_close(&packed);
     return system_record;
@@ -103,8 +107,8 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
-    Strongroom__AuthState *users =
-        unpack_record(arena, &strongroom__auth_state__descriptor, store->system_records[SR_SYSTEM_USERS]);
+    Strongroom__AuthState *users = unpack_record(arena, &strongroom__auth_state__descriptor,
+                                                 store->system_records[SR_SYSTEM_USERS]);
     Strongroom__SessionState *sessions = unpack_record(
         arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
     bool users_changed = false;
@@ -117,7 +121,8 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
         *ret_error = SR_API_USERS_FULL;
     }
     if (*ret_error == SR_API_NONE) {
-        *ret_error = sr_sessions_execute(arena, sessions, users, command, wall_ms, &sessions_changed);
+        *ret_error =
+            sr_sessions_execute(arena, sessions, users, command, wall_ms, &sessions_changed);
     }
     if (*ret_error == SR_API_NONE && users_changed) {
         struct sr_system_record *next = pack(&users->base, users->epoch);
@@ -126,7 +131,7 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sessions_changed) {
         status = sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,
-                                 pack(&sessions->base, sessions->epoch), err);
+                                          pack(&sessions->base, sessions->epoch), err);
     }
     return status;
 }

@@ -10,8 +10,10 @@
 #include "storage/state/users.h"
 
 /* For their rows. */
-int sr_users_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
-int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
+int sr_users_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                         struct sr_err *err);
+int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                            struct sr_err *err);
 
 /* Whether authentication is on: a fact that the part with the users keeps ready. */
 enum { SR_USERS_ENABLED };

@@ -34,9 +34,9 @@ struct sr_credentials_source {
     const atomic_bool *cancelled;
 };
 
-/* Read the credentials. SR_NOT_FOUND, SR_REJECTED (others may read the file, or the command failed),
- * SR_INVALID (not understood), SR_TIMEOUT (the command took more than 30 s), SR_AGAIN, SR_CLOSED.
- * No error text shows any part of them. */
+/* Read the credentials. SR_NOT_FOUND, SR_REJECTED (others may read the file, or the command
+ * failed), SR_INVALID (not understood), SR_TIMEOUT (the command took more than 30 s), SR_AGAIN,
+ * SR_CLOSED. No error text shows any part of them. */
 int sr_credentials_load(const struct sr_credentials_source *source, struct sr_credentials *ret,
                         struct sr_err *err);
 

@@ -15,7 +15,7 @@
 
 /* How long a cancelled call, or one that cleans up, still gets. */
 #define CANCEL_GRACE_MS 2000
-#define POLL_MS       200 /* look this often for progress and cancellation */
+#define POLL_MS         200 /* look this often for progress and cancellation */
 
 struct detached {
     struct sr_target base;
@@ -89,7 +89,7 @@ static int abandon_job(struct detached *detached, const struct timer *timer, str
     detached->worker->abandoned = true;
     pthread_cond_broadcast(&detached->worker->changed);
     return timer->is_cancelled ? sr_err_set(err, SR_CLOSED, "the node stops")
-                                  : sr_err_set(err, SR_TIMEOUT, "the file system does not answer");
+                               : sr_err_set(err, SR_TIMEOUT, "the file system does not answer");
 }
 
 /* Lock held. */
@@ -115,9 +115,10 @@ static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct
     return worker->job.status;
 }
 
-/* Let the thread do @job, and wait for the results in it. @on_chunk and @arg: only for GET and LIST. */
+/* Let the thread do @job, and wait for the results in it. @on_chunk and @arg: only for GET and
+ * LIST. */
 static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_chunk, void *arg,
-                      struct sr_err *err)
+                         struct sr_err *err)
 {
     struct detached *detached = detached_of(target);
     struct sr_detached_worker *worker = detached->worker;
@@ -195,8 +196,8 @@ static void detached_put_abort(struct sr_target_put *put)
 {
     struct job job = {.call = PUT_ABORT};
     (void)run_on_worker(put->target, &job, NULL, NULL,
-                     NULL); /* if nobody answers, the thread does it later
-                             */
+                        NULL); /* if nobody answers, the thread does it later
+                                */
     sr_free(put);
 }
 

@@ -45,11 +45,11 @@ struct sr_detached_worker {
     pthread_cond_t changed;
     enum state state;
     bool abandoned; /* nobody waits for the job any more */
-    bool closed;   /* nor for another one */
+    bool closed;    /* nor for another one */
     struct job job;
     struct sr_buf data;        /* to be put */
     struct sr_target_put *put; /* of inner, that is open; the thread's own */
-    const void *chunk;          /* to the caller: bytes, or objects */
+    const void *chunk;         /* to the caller: bytes, or objects */
     size_t chunk_size;
     int reply; /* the caller's */
     struct sr_err reply_err;

@@ -43,7 +43,7 @@ static int flush_objects(struct listing *listing, struct sr_err *err)
 {
     int status = listing->objects.size == 0 ? SR_OK
                                             : send_chunk(listing->worker, listing->objects.data,
-                                                          listing->objects.size, err);
+                                                         listing->objects.size, err);
     sr_buf_clear(&listing->objects);
     return status;
 }

@@ -23,7 +23,8 @@ static int step_failed(int parent, const char *component, struct sr_err *err)
     int failed = errno;
     struct stat info;
     if (fstatat(parent, component, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(info.st_mode)) {
-        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and none is followed", component);
+        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and none is followed",
+                          component);
     }
     return sr_err_errno(err, sr_file_errno_status(failed), failed, "its directory");
 }
@@ -42,8 +43,8 @@ static int step(int parent, const char *component, bool make, int *ret_fd, struc
     return *ret_fd >= 0 ? SR_OK : step_failed(parent, component, err);
 }
 
-int sr_file_open_parent(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
-                  struct sr_err *err)
+int sr_file_open_parent(struct sr_target *target, const char *name, bool make,
+                        struct sr_file_location *ret, struct sr_err *err)
 {
     char component[SR_TARGET_NAME_MAX + 1];
     int status = SR_OK;

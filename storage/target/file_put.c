@@ -99,7 +99,8 @@ int sr_file_put_write(struct sr_target_put *base, const void *data, size_t size,
 static int move_to(const struct file_put *put, const struct sr_file_location *location)
 {
     if (!put->base.options.replace) {
-        if (renameat2(AT_FDCWD, put->incoming, location->dir_fd, location->name, RENAME_NOREPLACE) == 0) {
+        if (renameat2(AT_FDCWD, put->incoming, location->dir_fd, location->name,
+                      RENAME_NOREPLACE) == 0) {
             return 0;
         }
         if (errno != EINVAL && errno != ENOSYS && errno != ENOTSUP) {

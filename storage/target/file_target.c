@@ -223,8 +223,9 @@ static int file_remove(struct sr_target *target, const char *name, struct sr_err
     if (status != SR_OK) {
         return status;
     }
-    status = unlinkat(location.dir_fd, location.name, 0) == 0 ? sr_file_sync(location.dir_fd, err)
-                                                        : sr_file_fail(err, "remove the file");
+    status = unlinkat(location.dir_fd, location.name, 0) == 0
+                 ? sr_file_sync(location.dir_fd, err)
+                 : sr_file_fail(err, "remove the file");
     close(location.dir_fd);
     return status;
 }

@@ -50,8 +50,8 @@ struct sr_file_location {
 };
 /* Open the directory of @name; @ret points into @name. With @make, missing directories are created.
  * SR_REJECTED: there is a symbolic link on the way. */
-int sr_file_open_parent(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
-                  struct sr_err *err);
+int sr_file_open_parent(struct sr_target *target, const char *name, bool make,
+                        struct sr_file_location *ret, struct sr_err *err);
 /* Sync the directory @fd. */
 int sr_file_sync(int fd, struct sr_err *err);
 void sr_file_describe(const char *name, const struct stat *info, struct sr_target_object *ret);

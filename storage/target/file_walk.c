@@ -50,8 +50,9 @@ static bool may_match(const char *name, const char *prefix)
     return strncmp(name, prefix, name_size < prefix_size ? name_size : prefix_size) == 0;
 }
 
-static void classify_entry(DIR *dir, const struct dirent *entry, const char *parent, const char *prefix,
-                    struct sr_file_names *files, struct sr_file_names *dirs)
+static void classify_entry(DIR *dir, const struct dirent *entry, const char *parent,
+                           const char *prefix, struct sr_file_names *files,
+                           struct sr_file_names *dirs)
 {
     char name[SR_TARGET_NAME_MAX + 1];
     struct stat info;

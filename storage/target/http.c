@@ -146,8 +146,9 @@ static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_o
     if (exchange->cancelled != NULL && atomic_load(exchange->cancelled)) {
         return 1;
     }
-    exchange->stall_reason = sr_stall_detector_check(
-        &exchange->stall_detector, (uint64_t)down + acked_bytes(exchange, up), sr_clock_monotonic_ns());
+    exchange->stall_reason = sr_stall_detector_check(&exchange->stall_detector,
+                                                     (uint64_t)down + acked_bytes(exchange, up),
+                                                     sr_clock_monotonic_ns());
     return exchange->stall_reason != NULL;
 }
 
@@ -234,9 +235,9 @@ int sr_http_start(struct sr_http *http, struct sr_http_exchange *exchange, struc
     exchange->cancelled = exchange->ignore_cancel ? NULL : http->options.cancelled;
     /* Connecting has a limit of its own. */
     sr_stall_detector_init(&exchange->stall_detector,
-                      sr_clock_monotonic_ns() + http->options.connect_timeout_ms * MS_NS,
-                      http->options.stall_timeout_ms + exchange->body_size / BYTES_PER_MS,
-                      exchange->bytes_per_second, exchange->is_long_running);
+                           sr_clock_monotonic_ns() + http->options.connect_timeout_ms * MS_NS,
+                           http->options.stall_timeout_ms + exchange->body_size / BYTES_PER_MS,
+                           exchange->bytes_per_second, exchange->is_long_running);
     CURL *curl = curl_easy_init();
     sr_check(curl != NULL);
     if (!set_method(curl, exchange) || !set_connection(curl, &http->options) ||

@@ -20,7 +20,7 @@
 
 /* The largest answer that is kept in memory: a list of 1,000 objects, or an error. */
 #define SR_HTTP_RESPONSE_BYTES_MAX ((size_t)8 * 1024 * 1024)
-#define SR_HTTP_VALUE_MAX        256
+#define SR_HTTP_VALUE_MAX          256
 
 enum sr_http_method { SR_HTTP_GET, SR_HTTP_HEAD, SR_HTTP_PUT, SR_HTTP_POST, SR_HTTP_DELETE };
 
@@ -62,11 +62,12 @@ struct sr_http_exchange {
     size_t body_size;
     uint64_t bytes_per_second; /* of a body, either way; 0: no limit */
     unsigned timeout_ms;       /* for all of it; 0: none */
-    bool ignore_cancel;       /* goes on when options.cancelled is set */
-    bool is_long_running;            /* the answer may take minutes (patience.h) */
+    bool ignore_cancel;        /* goes on when options.cancelled is set */
+    bool is_long_running;      /* the answer may take minutes (patience.h) */
     /* Receives the body of a successful answer piece by piece; NULL: it goes into answer.body. Any
      * result but SR_OK ends the exchange and is stored in data_status. */
-    int (*on_data)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
+    int (*on_data)(void *arg, const struct sr_http_response *response, const void *data,
+                   size_t size);
     void *data_arg;
     atomic_ullong *moved_bytes; /* rises with what is sent and received */
 

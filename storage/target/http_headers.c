@@ -16,7 +16,7 @@
 
 /* Copy the value of @line, trimmed and cut to @size. False: it is not header @name. */
 static bool match_header(const char *line, size_t line_size, const char *name, char *out,
-                        size_t size)
+                         size_t size)
 {
     size_t at = strlen(name);
     if (line_size <= at || strncasecmp(line, name, at) != 0 || line[at] != ':') {
@@ -86,10 +86,12 @@ static void parse_header(struct sr_http_response *response, const char *line, si
     const char *text = value;
     uint64_t begin = 0, number = 0;
     if (match_header(line, size, "etag", response->etag, sizeof(response->etag)) ||
-        match_header(line, size, "x-amz-version-id", response->version, sizeof(response->version))) {
+        match_header(line, size, "x-amz-version-id", response->version,
+                     sizeof(response->version))) {
         return;
     }
-    if (match_header(line, size, "x-amz-bucket-region", response->region, sizeof(response->region))) {
+    if (match_header(line, size, "x-amz-bucket-region", response->region,
+                     sizeof(response->region))) {
         clean_region(response->region);
         return;
     }
@@ -109,7 +111,7 @@ static void parse_header(struct sr_http_response *response, const char *line, si
     } else if (match_header(line, size, "last-modified", value, sizeof(value))) {
         response->modified_ms = time_of(value);
     } else if (match_header(line, size, "x-amz-object-lock-retain-until-date", value,
-                           sizeof(value))) {
+                            sizeof(value))) {
         response->retain_until_ms = time_of(value);
     } else if (match_header(line, size, "x-amz-object-lock-legal-hold", value, sizeof(value))) {
         response->object_lock_held = strcasecmp(value, "ON") == 0;

@@ -22,12 +22,13 @@ struct sr_stall_detector {
 };
 
 /* Begin at @now_ns, with nothing moved yet. @bytes_per_second: the rate limit of the transfer; 0:
- * none. @is_long_running: the server assembles something large. It may take up to an hour, if it sends
- * something at least every 10 minutes. */
+ * none. @is_long_running: the server assembles something large. It may take up to an hour, if it
+ * sends something at least every 10 minutes. */
 void sr_stall_detector_init(struct sr_stall_detector *detector, uint64_t now_ns, uint64_t stall_ms,
-                       uint64_t bytes_per_second, bool is_long_running);
+                            uint64_t bytes_per_second, bool is_long_running);
 /* @bytes have moved so far, in both directions together. NULL: keep waiting. Otherwise the reason
  * to stop, in words. */
-const char *sr_stall_detector_check(struct sr_stall_detector *detector, uint64_t bytes, uint64_t now_ns);
+const char *sr_stall_detector_check(struct sr_stall_detector *detector, uint64_t bytes,
+                                    uint64_t now_ns);
 
 #endif

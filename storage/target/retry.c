@@ -22,7 +22,7 @@ struct sr_retry_decision sr_retry_transport(CURLcode result)
     case CURLE_SSL_ISSUER_ERROR:
     case CURLE_SSL_PINNEDPUBKEYNOTMATCH:
         return (struct sr_retry_decision){.status = SR_REJECTED,
-                                   .hint = "is ca_file the CA of that server?"};
+                                          .hint = "is ca_file the CA of that server?"};
     case CURLE_SSL_CACERT_BADFILE:
     case CURLE_URL_MALFORMAT:
     case CURLE_UNSUPPORTED_PROTOCOL:
@@ -84,10 +84,11 @@ static struct sr_retry_decision classify_status(long http_status)
     case 307:
     case 308:
         return (struct sr_retry_decision){.status = SR_REJECTED,
-                                   .hint = "the bucket is in another region"};
+                                          .hint = "the bucket is in another region"};
     case 401:
     case 403:
-        return (struct sr_retry_decision){.status = SR_REJECTED, .retry = true, .credentials = true};
+        return (struct sr_retry_decision){
+            .status = SR_REJECTED, .retry = true, .credentials = true};
     case 407:
     case 409:
         return (struct sr_retry_decision){.status = SR_REJECTED};

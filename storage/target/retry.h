@@ -13,9 +13,9 @@
 #include "base/err.h"
 
 struct sr_retry_decision {
-    int status;         /* the final status if it is not tried again; SR_OK: it succeeded */
-    bool retry;         /* another attempt may help */
-    bool credentials;   /* ... but only with other credentials */
+    int status;       /* the final status if it is not tried again; SR_OK: it succeeded */
+    bool retry;       /* another attempt may help */
+    bool credentials; /* ... but only with other credentials */
     const char *hint; /* a hint for people, to append to the error; NULL: none */
 };
 

@@ -14,13 +14,13 @@
 #include "base/secret.h"
 
 #define DEFAULT_ATTEMPTS           6
-#define ATTEMPTS_MAX       100
-#define DEFAULT_UPLOAD_CONCURRENCY     3
-#define PART_BYTES         ((size_t)8 * 1024 * 1024)
-#define CONNECT_TIMEOUT_MS 10000
-#define STALL_TIMEOUT_MS   30000
-#define LOWER_AND_DIGITS   "abcdefghijklmnopqrstuvwxyz0123456789"
-#define LETTERS            LOWER_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define ATTEMPTS_MAX               100
+#define DEFAULT_UPLOAD_CONCURRENCY 3
+#define PART_BYTES                 ((size_t)8 * 1024 * 1024)
+#define CONNECT_TIMEOUT_MS         10000
+#define STALL_TIMEOUT_MS           30000
+#define LOWER_AND_DIGITS           "abcdefghijklmnopqrstuvwxyz0123456789"
+#define LETTERS                    LOWER_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 /* Allowed in names that go into headers and logs. Each provider names its regions as it likes. */
 #define WORD LETTERS "._-"
 
@@ -112,11 +112,12 @@ static bool is_loopback(const char *host)
 }
 
 static int parse_endpoint(struct sr_s3 *s3, const char *endpoint, bool *ret_plain,
-                         struct sr_err *err)
+                          struct sr_err *err)
 {
     char default_endpoint[128];
     if (endpoint == NULL) {
-        snprintf(default_endpoint, sizeof(default_endpoint), "https://s3.%s.amazonaws.com", s3->region);
+        snprintf(default_endpoint, sizeof(default_endpoint), "https://s3.%s.amazonaws.com",
+                 s3->region);
         endpoint = default_endpoint;
     }
     *ret_plain = strncmp(endpoint, "http://", 7) == 0;
@@ -216,7 +217,8 @@ static void copy_settings(struct sr_s3 *s3, const struct sr_target_config *confi
     s3->has_residency = config->allowed_regions_count > 0;
     s3->bytes_per_second = config->bytes_per_second;
     s3->max_attempts = config->max_attempts == 0 ? DEFAULT_ATTEMPTS : config->max_attempts;
-    s3->upload_concurrency = config->upload_concurrency == 0 ? DEFAULT_UPLOAD_CONCURRENCY : config->upload_concurrency;
+    s3->upload_concurrency =
+        config->upload_concurrency == 0 ? DEFAULT_UPLOAD_CONCURRENCY : config->upload_concurrency;
     s3->part_bytes = config->part_bytes == 0 ? PART_BYTES : (size_t)config->part_bytes;
     snprintf(s3->base.region, sizeof(s3->base.region), "%s", s3->region);
 }
@@ -256,7 +258,7 @@ static int on_lock(void *arg, const char *parent, const char *name, const char *
 
 /* Ask the bucket about @query and read the answer. */
 static int query_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call, void *arg,
-                      struct sr_err *err)
+                        struct sr_err *err)
 {
     struct sr_s3_request request = {.method = SR_HTTP_GET,
                                     .address = sr_s3_address(s3, NULL, query)};

@@ -71,12 +71,13 @@ struct sr_s3_request {
     char *address; /* now owned by the request */
     const void *body;
     size_t body_size;
-    bool best_effort;           /* one attempt of 3 s, even if the target is cancelled */
-    bool is_long_running;            /* the server assembles something large before it answers */
+    bool best_effort;          /* one attempt of 3 s, even if the target is cancelled */
+    bool is_long_running;      /* the server assembles something large before it answers */
     uint64_t bytes_per_second; /* of its body, or of the answer's */
     /* Called before each attempt, to add headers with sr_s3_header. NULL: none. */
     void (*prepare)(struct sr_s3_request *request);
-    int (*on_data)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
+    int (*on_data)(void *arg, const struct sr_http_response *response, const void *data,
+                   size_t size);
     void *arg; /* of both */
 
     /* ---- Filled in ---- */

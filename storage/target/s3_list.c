@@ -163,7 +163,7 @@ static const char *name_of(const struct sr_s3 *s3, const char *key)
 
 /* A server that ignores prefixes lists more than we asked for. */
 static int emit_entries(const struct sr_s3 *s3, const struct page *page, const char *prefix,
-                sr_target_each_cb each, void *arg, struct sr_err *err)
+                        sr_target_each_cb each, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
     for (size_t i = 0; i < page->count && status == SR_OK; i++) {
@@ -234,7 +234,8 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
 }
 
 /* Read the page of versions that follows @page. @key_prefix: the prefix within the bucket. */
-static int read_versions(struct sr_s3 *s3, const char *key_prefix, struct page *page, struct sr_err *err)
+static int read_versions(struct sr_s3 *s3, const char *key_prefix, struct page *page,
+                         struct sr_err *err)
 {
     struct sr_buf query = {0};
     if (page->truncated) {

@@ -77,7 +77,8 @@ static void add_attributes(struct sr_s3_request *request)
 
 /* Send the request that creates the object. Some servers do not support ACLs, and some credentials
  * may not set them. If the default ACL may be the problem, try again without it. */
-static int run_create_request(struct sr_s3_put *put, struct sr_s3_request *request, struct sr_err *err)
+static int run_create_request(struct sr_s3_put *put, struct sr_s3_request *request,
+                              struct sr_err *err)
 {
     struct sr_s3 *s3 = put->s3;
     struct sr_err cause = {0};
@@ -215,7 +216,7 @@ static void abort_upload(struct sr_s3_put *put, bool best_effort)
 static void discard(struct sr_s3_put *put, int status)
 {
     bool best_effort = atomic_load(&put->s3->base.cancelled) || status == SR_NETWORK ||
-                   status == SR_TIMEOUT || status == SR_CLOSED;
+                       status == SR_TIMEOUT || status == SR_CLOSED;
     sr_s3_parts_close(put);
     if (put->upload[0] != 0) {
         abort_upload(put, best_effort);
@@ -322,7 +323,7 @@ static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
 /* A server that does not support locks may take the lock request for a new object, and replace
  * ours. So check the object again. */
 static int verify_lock(struct sr_s3_put *put, uint64_t until_ms, struct sr_target_object *ret,
-                      struct sr_err *err)
+                       struct sr_err *err)
 {
     int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
     if (status == SR_OK && (ret->size != put->base.size || ret->retain_until_ms < until_ms)) {

@@ -21,14 +21,14 @@
 #include "base/secret.h"
 #include "storage/target/s3.h"
 
-#define MS_NS         ((uint64_t)1000000)
+#define MS_NS                  ((uint64_t)1000000)
 #define BEST_EFFORT_TIMEOUT_MS 3000
 /* Read credentials again when they expire within this time. */
 #define EXPIRY_MARGIN_MS ((uint64_t)5 * 60 * 1000)
 /* But wait at least this long between two reads: some sources only give credentials that expire
  * soon. */
 #define RELOAD_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
-#define STEP_MS      1000 /* check for cancellation at least this often */
+#define STEP_MS            1000 /* check for cancellation at least this often */
 
 /* ---- Headers ---- */
 
@@ -217,7 +217,8 @@ void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request)
 
 /* ---- What came of it ---- */
 
-static struct sr_retry_decision classify_response(struct sr_s3_request *request, struct sr_s3_error *error)
+static struct sr_retry_decision classify_response(struct sr_s3_request *request,
+                                                  struct sr_s3_error *error)
 {
     const struct sr_http_exchange *exchange = &request->exchange;
     memset(error, 0, sizeof(*error));
@@ -232,7 +233,8 @@ static struct sr_retry_decision classify_response(struct sr_s3_request *request,
     /* An answer to HEAD has no body that could say what is wrong with the credentials. */
     if (request->method == SR_HTTP_HEAD &&
         (exchange->response.status == 400 || exchange->response.status == 403)) {
-        decision = (struct sr_retry_decision){.status = SR_REJECTED, .retry = true, .credentials = true};
+        decision =
+            (struct sr_retry_decision){.status = SR_REJECTED, .retry = true, .credentials = true};
     }
     return decision;
 }
@@ -246,7 +248,7 @@ static bool schedule_retry(struct sr_s3_request *request)
     }
     /* With new credentials it is a new request, so it is tried even after the last attempt. */
     if (request->decision.credentials ? !has_other_credentials(request)
-                                     : request->attempt >= request->s3->max_attempts) {
+                                      : request->attempt >= request->s3->max_attempts) {
         return false;
     }
     if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {

@@ -42,8 +42,8 @@
 /* Size of a target's own name in messages, "s3://bucket/prefix", with the terminating 0. */
 #define SR_TARGET_TITLE_MAX 512
 /* Parts of a multipart upload. S3 sets the minimum; memory sets the maximum. */
-#define SR_TARGET_PART_BYTES_MIN     ((uint64_t)5 * 1024 * 1024)
-#define SR_TARGET_PART_BYTES_MAX     ((uint64_t)64 * 1024 * 1024)
+#define SR_TARGET_PART_BYTES_MIN         ((uint64_t)5 * 1024 * 1024)
+#define SR_TARGET_PART_BYTES_MAX         ((uint64_t)64 * 1024 * 1024)
 #define SR_TARGET_UPLOAD_CONCURRENCY_MAX 8
 
 /* The folder of objects whose unfinished files sr_target_clean can tell from others in a directory.
@@ -85,23 +85,23 @@ struct sr_target_config {
      * or "private"; "none" sends no ACL. Default: the first, if the server accepts it. */
     const char *acl;
     enum sr_target_sse sse;
-    const char *sse_kms_key;     /* with SR_TARGET_SSE_KMS; NULL: the bucket's own */
-    enum sr_target_lock object_lock_mode;    /* mode of the lock that sr_target_put_options asks for */
+    const char *sse_kms_key;              /* with SR_TARGET_SSE_KMS; NULL: the bucket's own */
+    enum sr_target_lock object_lock_mode; /* mode of the lock that sr_target_put_options asks for */
     bool checksum_sha256;        /* also send x-amz-checksum-sha256, which the target then stores */
     const char *proxy;           /* http://, https:// or socks5h://HOST:PORT */
     const char *ca_file;         /* PEM; default: the system's */
-    unsigned upload_concurrency;     /* default 3 */
+    unsigned upload_concurrency; /* default 3 */
     uint64_t part_bytes;         /* default 8 MiB; 10,000 of them are the largest object */
     unsigned connect_timeout_ms; /* default 10000 */
     unsigned stall_timeout_ms;   /* the longest time in which nothing moves; default 30000 */
-    unsigned max_attempts;           /* of each request; default 6, with a back-off from 200 ms to 20 s
+    unsigned max_attempts;       /* of each request; default 6, with a back-off from 200 ms to 20 s
                                   * or as long as Retry-After says (at most 60 s) */
 };
 
 /* The settings of @config for another place, @url, where nothing is locked or stored cold. A
  * directory takes only those that it knows. */
 static inline struct sr_target_config sr_target_config_for_url(struct sr_target_config config,
-                                                              const char *url)
+                                                               const char *url)
 {
     if (strncmp(url, "file:", strlen("file:")) == 0) {
         config = (struct sr_target_config){.region = config.region,
@@ -197,9 +197,9 @@ int sr_target_put_bytes(struct sr_target *target, const char *name, const void *
 /* Receives the next bytes of an object. Any result but SR_OK ends the call. */
 typedef int (*sr_target_data_cb)(void *arg, const void *data, size_t size, struct sr_err *err);
 
-/* Read @size bytes of @name from @offset (0: up to the end). @on_data gets each byte once, in order,
- * even if the connection breaks and is opened again. SR_INVALID: the range goes beyond the end of
- * the object. SR_CORRUPT: the object was replaced meanwhile. */
+/* Read @size bytes of @name from @offset (0: up to the end). @on_data gets each byte once, in
+ * order, even if the connection breaks and is opened again. SR_INVALID: the range goes beyond the
+ * end of the object. SR_CORRUPT: the object was replaced meanwhile. */
 int sr_target_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
                   sr_target_data_cb on_data, void *arg, struct sr_err *err);
 

@@ -37,7 +37,8 @@ int main(int argc, char **argv)
     struct sr_snapshot_reader *reader = NULL;
     struct sr_buf scratch = {0};
     must(sr_config_load(argv[argc - 1], &config, &err));
-    must(sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config), &node, &err));
+    must(sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config), &node,
+                                          &err));
     for (uint64_t i = node.log_state.first_index; i <= node.log_state.last_index; i++) {
         struct sr_raftlog_entry entry;
         must(sr_raftlog_read(node.log, i, &scratch, &entry, &err));

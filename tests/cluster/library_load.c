@@ -71,8 +71,8 @@ static void expect(struct caller *caller, bool good, const char *what)
 static bool went_well(struct caller *caller, enum strongroom_code also, const char *what)
 {
     bool well = caller->code == STRONGROOM_OK || caller->code == also;
-    expect(caller, well || caller->code == STRONGROOM_TIMEOUT || caller->code == STRONGROOM_REJECTED,
-           what);
+    expect(caller,
+           well || caller->code == STRONGROOM_TIMEOUT || caller->code == STRONGROOM_REJECTED, what);
     return well;
 }
 

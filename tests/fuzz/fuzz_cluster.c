@@ -113,8 +113,7 @@ static size_t count_learners(const Strongroom__Membership *record)
     return count;
 }
 
-static void check_next(const Strongroom__Membership *before,
-                       const Strongroom__Membership *after,
+static void check_next(const Strongroom__Membership *before, const Strongroom__Membership *after,
                        const Strongroom__ClusterChange *change)
 {
     size_t learners = count_learners(before);
@@ -246,7 +245,7 @@ static void welcome(const Strongroom__Membership *record, uint64_t member)
 }
 
 static struct sr_join_client asker_of(const Strongroom__JoinRequest *request, uint8_t key,
-                                     bool has_name)
+                                      bool has_name)
 {
     uint8_t keys[SR_TOKEN_KEY_BYTES] = {key};
     struct sr_join_client asker = {.has_name = has_name};

@@ -112,7 +112,8 @@ static void load_kek(const uint8_t *data, size_t size)
     char path[PATH_MAX];
     scratch_write("kek", data, size);
     scratch_path("kek", path);
-    if (sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &kek, &err) == SR_OK) {
+    if (sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &kek, &err) ==
+        SR_OK) {
         sr_check(size == SR_KEY_BYTES || size / 2 >= kek->count * SR_KEY_BYTES);
         sr_master_keys_free(kek);
     }

@@ -145,7 +145,8 @@ static void put_frames(const uint8_t *data, size_t size)
     uint64_t offset = SR_RAFTLOG_SECTOR;
     sr_buf_append(&file, whole[FILES - 1].data, whole[FILES - 1].size);
     memset(file.data + SR_RAFTLOG_SECTOR, 0, file.size - SR_RAFTLOG_SECTOR);
-    sr_check(sr_raftlog_segment_header_decrypt(&identity, file.data, &header, &sealer, &err) == SR_OK);
+    sr_check(sr_raftlog_segment_header_decrypt(&identity, file.data, &header, &sealer, &err) ==
+             SR_OK);
     memcpy(tag, header.tag, sizeof(tag));
     while (sr_reader_left(&reader) > 0) {
         struct sr_raftlog_frame frame = {.count = (uint32_t)widen(sr_read_u8(&reader)),
@@ -159,8 +160,9 @@ static void put_frames(const uint8_t *data, size_t size)
             break;
         }
         memcpy(frame.prev_tag, tag, sizeof(tag));
-        sr_check(sr_raftlog_frame_encrypt(sealer, (struct sr_raftlog_frame_pos){header.number, offset},
-                                       &frame, bytes, file.data + offset, tag, &err) == SR_OK);
+        sr_check(sr_raftlog_frame_encrypt(sealer,
+                                          (struct sr_raftlog_frame_pos){header.number, offset},
+                                          &frame, bytes, file.data + offset, tag, &err) == SR_OK);
         offset += sr_raftlog_frame_bytes(frame.body);
     }
     sr_aead_free(sealer);

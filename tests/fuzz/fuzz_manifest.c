@@ -46,8 +46,8 @@ static void read_signed(const char *label, struct sr_bytes payload, bool proof)
     struct sr_bytes bytes = {file.data, file.size};
     if (!proof) {
         read_file(bytes);
-    } else if (sr_test_result_open(bytes, 0, (const uint8_t(*)[SR_SIGNING_BYTES])key, 1, &read, &err) ==
-               SR_OK) {
+    } else if (sr_test_result_open(bytes, 0, (const uint8_t(*)[SR_SIGNING_BYTES])key, 1, &read,
+                                   &err) == SR_OK) {
         strongroom__restore_test_result__free_unpacked(read, NULL);
     }
     sr_buf_close(&file);

@@ -81,7 +81,7 @@ TEST(mistakes_are_named_and_change_nothing)
     EXPECT(INVALID, put, db, T("a"), T("v"), WITH(.fence = &(struct strongroom_lock){0}));
     EXPECT(INVALID, put, db, T(""), T("v"), NULL);
     EXPECT(INVALID, put, NULL, T("a"), T("v"), NULL);
-    EXPECT(REFUSED, put, db, T("a"), (struct strongroom_bytes){large, sizeof(large)}, NULL);
+    EXPECT(REJECTED, put, db, T("a"), (struct strongroom_bytes){large, sizeof(large)}, NULL);
     EXPECT(NOT_FOUND, put, db, T("a"), T("v"), WITH(.lease = 4711));
     EXPECT(INVALID, call, db, "no path", T(""), NULL);
     EXPECT(OK, get, db, T("a"), NULL);

@@ -27,8 +27,7 @@ static const struct rpc_request *request_of(struct member_api *api, uint64_t ori
 {
     for (size_t i = 0; i < api->loop_count; i++) {
         if (api->origins.entries[i].origin == origin) {
-            const struct api_pending *pending =
-                api_pending_find(api->loops[i].api, sequence);
+            const struct api_pending *pending = api_pending_find(api->loops[i].api, sequence);
             return pending->kind == kind ? rpc_request_of(pending->call) : NULL;
         }
     }

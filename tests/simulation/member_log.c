@@ -93,8 +93,8 @@ static void answer_entry_early(struct member *member, const struct raft_entry *e
         Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
         if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT &&
             command->request_id.len == 0) {
-            sr_origins_post_result(&member->api.origins, command->origin, command->sequence, SR_API_NONE,
-                              0);
+            sr_origins_post_result(&member->api.origins, command->origin, command->sequence,
+                                   SR_API_NONE, 0);
         }
         strongroom__command__free_unpacked(command, NULL);
     }

@@ -65,7 +65,9 @@ static ssize_t on_read(void *arg, uint64_t position, char *buffer, size_t capaci
             return MHD_CONTENT_READER_END_OF_STREAM;
         }
     }
-    size_t size = event_stream->size - event_stream->sent < capacity ? event_stream->size - event_stream->sent : capacity;
+    size_t size = event_stream->size - event_stream->sent < capacity
+                      ? event_stream->size - event_stream->sent
+                      : capacity;
     memcpy(buffer, event_stream->text + event_stream->sent, size);
     event_stream->sent += size;
     return (ssize_t)size;
@@ -84,8 +86,8 @@ struct reply follow_changes(const struct person *person, int64_t revision)
     struct reply reply = {.status = MHD_HTTP_OK};
     struct event_stream *event_stream = calloc(1, sizeof(*event_stream));
     if (event_stream != NULL) {
-        reply.response =
-            MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 4096, on_read, event_stream, on_close);
+        reply.response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 4096, on_read,
+                                                           event_stream, on_close);
     }
     if (reply.response == NULL) {
         free(event_stream);
@@ -95,8 +97,8 @@ struct reply follow_changes(const struct person *person, int64_t revision)
 
     const struct strongroom_options options = {.flags = STRONGROOM_PREFIX, .revision = revision};
     const struct strongroom_result *result;
-    if (strongroom_watch(person->client, strongroom_text(person->prefix), &event_stream->watch, &options,
-                         &result) != STRONGROOM_OK) {
+    if (strongroom_watch(person->client, strongroom_text(person->prefix), &event_stream->watch,
+                         &options, &result) != STRONGROOM_OK) {
         MHD_destroy_response(reply.response);
         reply = reply_failure(result);
     }

@@ -51,8 +51,7 @@ struct reply reply_error(unsigned status, const char *message)
 struct reply reply_failure(const struct strongroom_result *result)
 {
     /* These texts have no key and no value in them, so they may be logged. */
-    fprintf(stderr, "care-service: %s: %s; %s\n", result->endpoint, result->message,
-            result->hint);
+    fprintf(stderr, "care-service: %s: %s; %s\n", result->endpoint, result->message, result->hint);
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN || result->code == STRONGROOM_RESPONSE_LOST) {
         return reply_error(MHD_HTTP_GATEWAY_TIMEOUT, "it may have been saved: read the record");
     }

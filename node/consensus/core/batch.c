@@ -180,8 +180,8 @@ void sr_core_batches_propose(struct sr_core *core)
         batches->noop_due = false;
         propose_one(core);
     }
-    while (sr_core_is_leader(core) && raft_transferee(&core->raft) == 0 && !core->transfer_wait.is_waiting &&
-           !core->members.is_paused &&
+    while (sr_core_is_leader(core) && raft_transferee(&core->raft) == 0 &&
+           !core->transfer_wait.is_waiting && !core->members.is_paused &&
            (batches->own.head != NULL || batches->forwarded.head != NULL) &&
            batches->in_flight < core->options.entries_in_flight && has_capacity(core) &&
            sr_core_group_missing(core) == 0) {
@@ -218,7 +218,8 @@ void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch)
 {
     sr_count(&core->metrics->proposals_committed, batch->commands);
     uint64_t now_ns = core->env.now_ns(core->env.arg);
-    sr_group_commit_committed(&core->batches.group_commit, batch->commands + batch->forwarded, now_ns);
+    sr_group_commit_committed(&core->batches.group_commit, batch->commands + batch->forwarded,
+                              now_ns);
     if (batch->queued) {
         sr_histogram_observe(&core->metrics->commit_duration, now_ns - batch->started_ns);
     }

@@ -243,7 +243,8 @@ int sr_core_boot_load(struct sr_core *core, const struct sr_core_options *option
     core->persisted = state.last_index;
     core->applies.applied = core->env.durable_index(core->env.arg);
     core->snapshots.released = state.first_index - 1;
-    sr_log_samples_init(&core->samples, state.first_index - 1, state.last_index, options->log_bytes);
+    sr_log_samples_init(&core->samples, state.first_index - 1, state.last_index,
+                        options->log_bytes);
     return SR_OK;
 }
 

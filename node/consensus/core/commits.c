@@ -30,7 +30,7 @@ static uint64_t follower_commit(const struct sr_core_peer *peer, uint64_t commit
 }
 
 bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer *peer,
-                          const struct raft_append_entries *append)
+                                 const struct raft_append_entries *append)
 {
     if (append->n_entries == 0 && !core->ticking && peer->notified_term == append->term) {
         return false;
@@ -41,7 +41,7 @@ bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer
 }
 
 bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_peer *peer,
-                              const struct raft_append_entries_result *result)
+                                    const struct raft_append_entries_result *result)
 {
     if (result->rejected != 0) {
         return true;

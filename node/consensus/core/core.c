@@ -12,7 +12,7 @@
 /* libraft believes that it installs a snapshot. In fact the follower catches up from the log, so
  * libraft may ask again. */
 #define INSTALL_SNAPSHOT_TIMEOUT_MS 2000
-#define TRAILING_BYTES  ((size_t)4 * 1024 * 1024)
+#define TRAILING_BYTES              ((size_t)4 * 1024 * 1024)
 
 static void update_time(struct sr_core *core)
 {

@@ -106,7 +106,7 @@ struct sr_core_env {
     void (*snapshot_needed)(void *arg, uint64_t member);
     /* ---- who asked; those of reads get read_done only ---- */
     void (*post_result)(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
-                   uint64_t index);
+                        uint64_t index);
     /* The core needs these no more: free them. */
     void (*proposal_done)(void *arg, struct sr_proposal *proposal);
     /* The read has its answer: @error, and otherwise its index and what it asked about leases. */
@@ -133,13 +133,13 @@ struct sr_core_options {
     unsigned election_timeout_ms;
     unsigned commit_delay_ms; /* see gather.h */
     struct sr_raftlog_state log_state;
-    uint64_t log_bytes;         /* on disk at open */
-    uint64_t log_retention_bytes;    /* see struct sr_consensus_options */
-    uint64_t log_retention_entries;  /* likewise */
-    size_t snapshot_bytes;      /* of log between two snapshots; 0: 16 MiB */
-    size_t trailing_bytes;      /* of log kept in memory behind a snapshot; 0: 4 MiB */
-    uint64_t snapshot_hold_bytes;   /* of log kept for a follower with a snapshot; 0: see limits.h */
-    unsigned entries_in_flight; /* own entries not yet committed; 0: 2 */
+    uint64_t log_bytes;             /* on disk at open */
+    uint64_t log_retention_bytes;   /* see struct sr_consensus_options */
+    uint64_t log_retention_entries; /* likewise */
+    size_t snapshot_bytes;          /* of log between two snapshots; 0: 16 MiB */
+    size_t trailing_bytes;          /* of log kept in memory behind a snapshot; 0: 4 MiB */
+    uint64_t snapshot_hold_bytes; /* of log kept for a follower with a snapshot; 0: see limits.h */
+    unsigned entries_in_flight;   /* own entries not yet committed; 0: 2 */
     struct sr_consensus_metrics *metrics;
     struct sr_store *store; /* whose leases the leader renews and ends; NULL: there are none */
     struct sr_core_env env;
@@ -149,29 +149,29 @@ struct sr_core_options {
 /* Guards against defects of libraft and against subtle errors of ours. A test turns one off to
  * prove that it would notice. Nothing else turns them off. */
 enum sr_core_guard {
-    SR_GUARD_SPLIT_CHANGE = 1 << 0,     /* a configuration entry comes first in its message */
-    SR_GUARD_VOTE_RESULT = 1 << 1,      /* vote results reach candidates only */
-    SR_GUARD_READ_FLOOR = 1 << 2,       /* a read index is at least the last one at election */
-    SR_GUARD_READ_ROUND = 1 << 3,       /* a read asks a majority for its term */
-    SR_GUARD_APPLY_PERSISTED = 1 << 4,  /* only what our own log has durably is applied */
-    SR_GUARD_COMMITTED = 1 << 5,        /* entries that contradict committed ones are refused */
-    SR_GUARD_COMPACTED = 1 << 6,        /* no entries from before those in memory */
-    SR_GUARD_SNAPSHOT_REGRESSION = 1 << 7,    /* no snapshot at a commit index that stepped back */
-    SR_GUARD_TRAILING = 1 << 8,         /* some entries stay in memory behind a snapshot */
-    SR_GUARD_METADATA_DURABLE = 1 << 9, /* the state is durable before the metadata is */
-    SR_GUARD_RESEND = 1 << 10,         /* entries under way are not sent again */
+    SR_GUARD_SPLIT_CHANGE = 1 << 0,        /* a configuration entry comes first in its message */
+    SR_GUARD_VOTE_RESULT = 1 << 1,         /* vote results reach candidates only */
+    SR_GUARD_READ_FLOOR = 1 << 2,          /* a read index is at least the last one at election */
+    SR_GUARD_READ_ROUND = 1 << 3,          /* a read asks a majority for its term */
+    SR_GUARD_APPLY_PERSISTED = 1 << 4,     /* only what our own log has durably is applied */
+    SR_GUARD_COMMITTED = 1 << 5,           /* entries that contradict committed ones are refused */
+    SR_GUARD_COMPACTED = 1 << 6,           /* no entries from before those in memory */
+    SR_GUARD_SNAPSHOT_REGRESSION = 1 << 7, /* no snapshot at a commit index that stepped back */
+    SR_GUARD_TRAILING = 1 << 8,            /* some entries stay in memory behind a snapshot */
+    SR_GUARD_METADATA_DURABLE = 1 << 9,    /* the state is durable before the metadata is */
+    SR_GUARD_RESEND = 1 << 10,             /* entries under way are not sent again */
     SR_GUARD_RANDOM_IDS = 1 << 11,         /* answers to an earlier run do not count for this one */
-    SR_GUARD_CHANGE_TERM = 1 << 12,     /* members change after an entry of this term */
-    SR_GUARD_SOLE_TERM = 1 << 13,       /* a sole voter leads in a term of its own */
-    SR_GUARD_LEARNER_VOTES = 1 << 14,   /* a learner that is asked for its vote may give it */
-    SR_GUARD_ROLLBACK = 1 << 20,        /* a member that starts runs the rollback check */
-    SR_GUARD_CONFIGURATION = 1 << 15,   /* a snapshot has the configuration of its index */
-    SR_GUARD_COMMIT_FIRST = 1 << 16,    /* commits are told before the next configuration */
-    SR_GUARD_PRE_VOTE = 1 << 17,       /* a pre-vote before each election */
-    SR_GUARD_CAMPAIGN_AGAIN = 1 << 18,     /* a leader that a mere term has deposed stands at once */
-    SR_GUARD_LEASES = 1 << 21,          /* a new leader lets all leases begin anew */
-    SR_GUARD_LOST_VOTE = 1 << 19,       /* a member hears of its lost vote once that is committed */
-    SR_GUARD_PROMOTION = 1 << 22,       /* a learner gets its promotion after two voters */
+    SR_GUARD_CHANGE_TERM = 1 << 12,        /* members change after an entry of this term */
+    SR_GUARD_SOLE_TERM = 1 << 13,          /* a sole voter leads in a term of its own */
+    SR_GUARD_LEARNER_VOTES = 1 << 14,      /* a learner that is asked for its vote may give it */
+    SR_GUARD_ROLLBACK = 1 << 20,           /* a member that starts runs the rollback check */
+    SR_GUARD_CONFIGURATION = 1 << 15,      /* a snapshot has the configuration of its index */
+    SR_GUARD_COMMIT_FIRST = 1 << 16,       /* commits are told before the next configuration */
+    SR_GUARD_PRE_VOTE = 1 << 17,           /* a pre-vote before each election */
+    SR_GUARD_CAMPAIGN_AGAIN = 1 << 18, /* a leader that a mere term has deposed stands at once */
+    SR_GUARD_LEASES = 1 << 21,         /* a new leader lets all leases begin anew */
+    SR_GUARD_LOST_VOTE = 1 << 19,      /* a member hears of its lost vote once that is committed */
+    SR_GUARD_PROMOTION = 1 << 22,      /* a learner gets its promotion after two voters */
 };
 
 /* Start from what the log has. An empty log gets its first entry, unless this node joins.
@@ -201,8 +201,8 @@ void sr_core_step_down(struct sr_core *core);
 /* Transfer leadership to the best voter, now and whenever this node leads again. Do all else as
  * before. */
 void sr_core_yield(struct sr_core *core);
-/* Drop all entries up to @index from libraft's memory, and release them, whatever log_retention_bytes
- * says. Call it with each tick until it is done. */
+/* Drop all entries up to @index from libraft's memory, and release them, whatever
+ * log_retention_bytes says. Call it with each tick until it is done. */
 enum sr_truncate_status { SR_TRUNCATE_DONE, SR_TRUNCATE_PENDING, SR_TRUNCATE_NEEDS_ENTRY };
 enum sr_truncate_status sr_core_truncate_log(struct sr_core *core, uint64_t index);
 /* See sr_consensus_hold. */

@@ -71,7 +71,7 @@ static void resolve_conflict(struct sr_core *core)
 }
 
 void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
-                         uint64_t term)
+                            uint64_t term)
 {
     sr_check(sr_core_is_committed(core, index)); /* any other may well be replaced */
     sr_count(&core->metrics->log_conflicts, 1);
@@ -106,9 +106,10 @@ void sr_core_conflict_tick(struct sr_core *core)
 }
 
 void sr_core_conflict_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
-                        const Strongroom__TermProbeReply *reply)
+                                   const Strongroom__TermProbeReply *reply)
 {
-    if (reply->entry == core->conflict.index && reply->entry_term != 0 && peer->reported_term == 0) {
+    if (reply->entry == core->conflict.index && reply->entry_term != 0 &&
+        peer->reported_term == 0) {
         peer->reported_term = reply->entry_term;
         resolve_conflict(core);
     }

@@ -96,7 +96,8 @@ void sr_core_election_tick(struct sr_core *core)
         return;
     }
     bool silent = core->now_ms - core->leader_contact_ms >= core->options.election_timeout_ms;
-    bool can_campaign = sr_core_is_voter(core, core->options.self) && sr_core_rollback_can_campaign(core);
+    bool can_campaign =
+        sr_core_is_voter(core, core->options.self) && sr_core_rollback_can_campaign(core);
     if (sr_core_sole_voter(core)) {
         if (timer_expires(core) && sr_core_guard_enabled(core, SR_GUARD_SOLE_TERM)) {
             advance_term(core, core->raft.current_term + 1);
@@ -122,7 +123,7 @@ bool sr_core_election_is_forced(const struct sr_core *core)
 void sr_core_election_higher_term(struct sr_core *core, uint64_t member, uint64_t term)
 {
     bool is_transferring = core->stepping_down || core->yielding || core->retiring ||
-                      raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL;
+                           raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL;
     if (is_transferring || !sr_core_guard_enabled(core, SR_GUARD_CAMPAIGN_AGAIN)) {
         return; /* another member is about to take over, as intended */
     }

@@ -88,7 +88,8 @@ void sr_core_forward(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;
     struct sr_core_peer *leader = sr_core_peer(core, core->leader);
-    if (sr_core_is_leader(core) || leader == NULL || core->now_ms < batches->forward_not_before_ms) {
+    if (sr_core_is_leader(core) || leader == NULL ||
+        core->now_ms < batches->forward_not_before_ms) {
         return;
     }
     while (batches->own.head != NULL && batches->forwards < SR_CORE_FORWARDS_MAX &&
@@ -176,7 +177,7 @@ static bool lengths_are_valid(const Strongroom__Forward *forward, const struct s
 /* Check what another member forwards. If it is no command, it must not get into the log, where
  * every member would have to apply it. */
 static bool commands_are_valid(const struct sr_core *core, const Strongroom__Forward *forward,
-                         const struct sr_bytes *payload)
+                               const struct sr_bytes *payload)
 {
     struct sr_reader reader = sr_reader_of(payload->data, payload->size);
     for (size_t i = 0; core->env.is_command != NULL && i < forward->n_lengths; i++) {
@@ -203,7 +204,7 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
     forwarded->deadline_ms = core->now_ms + SR_REQUEST_TIMEOUT_MS;
     forwarded->count = forward->n_lengths;
     bool is_leader = sr_core_is_leader(core) && !core->stepping_down &&
-                 forward->term == raft_current_term(&core->raft);
+                     forward->term == raft_current_term(&core->raft);
     bool busy = batches->forwarded_count >= SR_CORE_FORWARDED_MAX ||
                 batches->forwarded_bytes + frame->payload.size > sr_budget(SR_BUDGET_PROPOSALS);
     bool rejected = is_leader && !busy && !commands_are_valid(core, forward, &frame->payload);
@@ -219,7 +220,7 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
         sr_memdup(forward->lengths, forwarded->count * sizeof(*forwarded->lengths));
     sr_buf_append(&forwarded->payload, frame->payload.data, frame->payload.size);
     sr_group_commit_add(&batches->group_commit, forwarded->count, forwarded->payload.size,
-                   core->env.now_ns(core->env.arg));
+                        core->env.now_ns(core->env.arg));
     batches->forwarded_count++;
     batches->forwarded_bytes += forwarded->payload.size;
     sr_core_list_push(&batches->forwarded, &forwarded->msg);

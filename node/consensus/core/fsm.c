@@ -24,7 +24,7 @@ static bool can_apply(const struct sr_core *core, uint64_t index)
 }
 
 static void apply_or_hold(struct sr_core *core, uint64_t index, uint32_t type, const uint8_t *data,
-                      size_t size)
+                          size_t size)
 {
     struct sr_core_applies *applies = &core->applies;
     uint64_t term = sr_core_term_of(core, index);

@@ -18,20 +18,24 @@ static size_t saturating_sub(size_t count, size_t by)
     return count > by ? count - by : 0;
 }
 
-void sr_group_commit_add(struct sr_group_commit *group_commit, size_t count, size_t bytes, uint64_t now_ns)
+void sr_group_commit_add(struct sr_group_commit *group_commit, size_t count, size_t bytes,
+                         uint64_t now_ns)
 {
     if (group_commit->waiting == 0) {
         group_commit->deadline_ns = now_ns + group_commit->delay_ns;
     }
     group_commit->waiting += count;
     group_commit->waiting_bytes += bytes;
-    group_commit->expected = now_ns - group_commit->committed_ns < CLIENT_IDLE_NS ? saturating_sub(group_commit->expected, count) : 0;
+    group_commit->expected = now_ns - group_commit->committed_ns < CLIENT_IDLE_NS
+                                 ? saturating_sub(group_commit->expected, count)
+                                 : 0;
 }
 
 void sr_group_commit_submitted(struct sr_group_commit *group_commit)
 {
     if (group_commit->waiting > 0) {
-        *group_commit = (struct sr_group_commit){.delay_ns = group_commit->delay_ns, .in_flight = group_commit->waiting};
+        *group_commit = (struct sr_group_commit){.delay_ns = group_commit->delay_ns,
+                                                 .in_flight = group_commit->waiting};
     }
 }
 
@@ -46,8 +50,8 @@ size_t sr_group_commit_missing(const struct sr_group_commit *group_commit, uint6
 {
     size_t group = group_commit->waiting + group_commit->in_flight + group_commit->expected;
 
-    if (group_commit->waiting == 0 || group < GROUP_MIN || group_commit->waiting_bytes >= GROUP_BYTES_MAX ||
-        now_ns >= group_commit->deadline_ns) {
+    if (group_commit->waiting == 0 || group < GROUP_MIN ||
+        group_commit->waiting_bytes >= GROUP_BYTES_MAX || now_ns >= group_commit->deadline_ns) {
         return 0;
     }
     return saturating_sub(group < GROUP_MAX ? group : GROUP_MAX, group_commit->waiting);

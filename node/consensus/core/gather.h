@@ -23,7 +23,8 @@ struct sr_group_commit {
 };
 
 /* @count commands of @bytes together have come. */
-void sr_group_commit_add(struct sr_group_commit *group_commit, size_t count, size_t bytes, uint64_t now_ns);
+void sr_group_commit_add(struct sr_group_commit *group_commit, size_t count, size_t bytes,
+                         uint64_t now_ns);
 /* All that waited have left: into the log, or to the leader. */
 void sr_group_commit_submitted(struct sr_group_commit *group_commit);
 /* @count commands that left here are committed. */

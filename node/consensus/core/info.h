@@ -26,7 +26,7 @@ struct sr_consensus_info {
      * consensus loop may wait for the disk, too. Then no leader is known. */
     uint64_t disk_stall_ms;
     bool is_unverified; /* the rollback check keeps it from standing for election */
-    bool rolled_back; /* its log lacks what it once had */
+    bool rolled_back;   /* its log lacks what it once had */
 };
 
 struct sr_consensus_metrics {
@@ -39,10 +39,10 @@ struct sr_consensus_metrics {
     struct sr_counter leases_renewed; /* by this node, as the leader */
     struct sr_counter
         followers_beyond_log; /* followers that needed a snapshot: the log was too short */
-    struct sr_counter log_holds_aborted; /* log kept for one of them grew beyond its bounds */
-    struct sr_counter rejected_messages;   /* of peers, which broke a rule of the protocol */
-    struct sr_counter log_conflicts;     /* of committed entries, by a leader */
-    struct sr_counter rollbacks_detected;          /* of this node: its log lacks what it once had */
+    struct sr_counter log_holds_aborted;  /* log kept for one of them grew beyond its bounds */
+    struct sr_counter rejected_messages;  /* of peers, which broke a rule of the protocol */
+    struct sr_counter log_conflicts;      /* of committed entries, by a leader */
+    struct sr_counter rollbacks_detected; /* of this node: its log lacks what it once had */
     struct sr_counter rollback_timeouts;  /* of the rollback check */
     struct sr_counter rollback_conflicts; /* skipped voters that returned with discarded entries */
     struct sr_counter membership_changes; /* of libraft's configuration, as leader */

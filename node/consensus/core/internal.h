@@ -60,7 +60,7 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member);
 /* progress.c */
 void sr_core_progress_step(struct sr_core *core);
 void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *peer,
-                           const Strongroom__Progress *message);
+                               const Strongroom__Progress *message);
 
 /* rollback.c */
 /* @run must differ from that of every earlier start. */
@@ -164,7 +164,7 @@ void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch);
 /* unsettled.c */
 void sr_core_unknown_outcome_link_lost(struct sr_core *core, uint64_t member);
 void sr_core_unknown_outcome_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
-                               size_t size);
+                                     size_t size);
 
 /* forward.c */
 void sr_core_forward(struct sr_core *core);
@@ -184,13 +184,13 @@ void sr_core_reads_link_lost(struct sr_core *core, uint64_t member);
 void sr_core_reads_applied(struct sr_core *core);
 void sr_core_reads_close(struct sr_core *core);
 void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *peer,
-                       const Strongroom__ReadIndex *message);
+                                  const Strongroom__ReadIndex *message);
 void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
-                        const Strongroom__ReadIndexReply *reply);
+                                const Strongroom__ReadIndexReply *reply);
 void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__TermProbe *probe);
+                                const Strongroom__TermProbe *probe);
 void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer *peer,
-                             const Strongroom__TermProbeReply *reply);
+                                      const Strongroom__TermProbeReply *reply);
 
 /* leases.c */
 void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal);
@@ -201,11 +201,13 @@ void sr_core_leases_resolve(struct sr_core *core, struct sr_read *read);
 /* On a follower: add what @read asks to the question of the next round. False: it is full. */
 bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read);
 /* Whether @reply answers all of that question. */
-bool sr_core_leases_reply_is_complete(const struct sr_core *core, const Strongroom__ReadIndexReply *reply);
+bool sr_core_leases_reply_is_complete(const struct sr_core *core,
+                                      const Strongroom__ReadIndexReply *reply);
 void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndexReply *reply);
 void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
-                           const Strongroom__ReadIndex *message);
-void sr_core_lease_queries_resolve(struct sr_core *core, struct sr_core_lease_queries *lease_queries);
+                               const Strongroom__ReadIndex *message);
+void sr_core_lease_queries_resolve(struct sr_core *core,
+                                   struct sr_core_lease_queries *lease_queries);
 void sr_core_lease_queries_close(struct sr_core_lease_queries *lease_queries);
 
 /* leadership.c */
@@ -242,22 +244,22 @@ int sr_core_metadata_unpack(struct sr_bytes data, struct sr_core_metadata *ret_m
 void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index);
 /* Whether to send libraft's @append. If so, note what it tells @peer. */
 bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer *peer,
-                          const struct raft_append_entries *append);
+                                 const struct raft_append_entries *append);
 /* libraft wants to send @result to @peer. False: there is no need. */
 bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_peer *peer,
-                              const struct raft_append_entries_result *result);
+                                    const struct raft_append_entries_result *result);
 void sr_core_commits_step(struct sr_core *core);
 
 /* doubt.c */
 /* Entry @index is committed here, but @peer has it with another term, @term. */
 void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
-                         uint64_t term);
+                            uint64_t term);
 void sr_core_conflict_tick(struct sr_core *core);
 bool sr_core_is_committed(const struct sr_core *core, uint64_t index);
 /* The term in which entry @index is committed here; 0: not known. */
 uint64_t sr_core_committed_term(const struct sr_core *core, uint64_t index);
 void sr_core_conflict_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
-                        const Strongroom__TermProbeReply *reply);
+                                   const Strongroom__TermProbeReply *reply);
 
 /* catch_up.c */
 void sr_core_catch_up_wanted(struct sr_core *core, struct sr_core_peer *peer);

@@ -122,7 +122,7 @@ static void transfer_to(struct sr_core *core, uint64_t member, const char *log_t
 /* Whether @peer may lead next: a voter that keeps its vote. With @as_learner, a voter that stays as
  * a learner will do, too. A leader that is removed may find no other. */
 static bool can_be_transferee(const struct sr_core *core, const struct sr_core_peer *peer,
-                          bool as_learner)
+                              bool as_learner)
 {
     const struct sr_core_member *desired = sr_core_desired(core, peer->id);
     return peer->up && !peer->impaired && sr_core_is_voter(core, peer->id) && desired != NULL &&
@@ -151,7 +151,8 @@ static uint64_t best_transferee(struct sr_core *core, raft_index min_index, bool
  * soonest. libraft itself might choose a voter that is down. */
 static void transfer_leadership(struct sr_core *core, raft_index min_index, const char *log_text)
 {
-    if (!sr_core_is_leader(core) || raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL) {
+    if (!sr_core_is_leader(core) || raft_transferee(&core->raft) != 0 ||
+        core->raft.transfer != NULL) {
         return;
     }
     uint64_t best = best_transferee(core, min_index, false);

@@ -62,8 +62,8 @@ void sr_core_leases_tick(struct sr_core *core)
     size_t count = 0;
     do {
         size_t capacity = core->leases_expiring < SR_LEASES_EXPIRED_MAX
-                          ? SR_LEASES_EXPIRED_MAX - core->leases_expiring
-                          : 0;
+                              ? SR_LEASES_EXPIRED_MAX - core->leases_expiring
+                              : 0;
         capacity = capacity < 64 ? capacity : 64;
         count = sr_leases_find_expired(store, core->now_ms, EXPIRE_RETRY_MS, found, capacity);
         for (size_t i = 0; i < count; i++) {
@@ -114,7 +114,8 @@ bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read)
     return true;
 }
 
-bool sr_core_leases_reply_is_complete(const struct sr_core *core, const Strongroom__ReadIndexReply *reply)
+bool sr_core_leases_reply_is_complete(const struct sr_core *core,
+                                      const Strongroom__ReadIndexReply *reply)
 {
     const struct sr_core_lease_queries *lease_queries = &core->reads.lease_queries;
     return reply->n_queried * sizeof(int64_t) == lease_queries->ids[0].size &&
@@ -132,7 +133,7 @@ void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndex
 /* ---- questions of other members ---- */
 
 void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
-                           const Strongroom__ReadIndex *message)
+                               const Strongroom__ReadIndex *message)
 {
     sr_buf_clear(&lease_queries->ids[0]);
     sr_buf_clear(&lease_queries->ids[1]);
@@ -142,7 +143,8 @@ void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
     }
 }
 
-void sr_core_lease_queries_resolve(struct sr_core *core, struct sr_core_lease_queries *lease_queries)
+void sr_core_lease_queries_resolve(struct sr_core *core,
+                                   struct sr_core_lease_queries *lease_queries)
 {
     for (int renews = 0; renews < 2; renews++) {
         struct sr_buf *ids = &lease_queries->ids[renews];

@@ -68,7 +68,7 @@ int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *stat
 
 /* Whether the log holds the same entry as the point. Then all entries before it agree, too. */
 static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *state,
-                  const struct sr_store_point *point, bool *ret, struct sr_err *err)
+                       const struct sr_store_point *point, bool *ret, struct sr_err *err)
 {
     struct sr_buf scratch = {0};
     struct sr_raftlog_entry entry;

@@ -26,7 +26,8 @@ static void push(struct sr_log_samples *samples, struct sr_log_sample sample)
     samples->items[samples->count++] = sample;
 }
 
-void sr_log_samples_init(struct sr_log_samples *samples, uint64_t first, uint64_t last, uint64_t bytes)
+void sr_log_samples_init(struct sr_log_samples *samples, uint64_t first, uint64_t last,
+                         uint64_t bytes)
 {
     sr_check(first <= last);
     *samples = (struct sr_log_samples){0};
@@ -101,7 +102,8 @@ void sr_log_samples_release(struct sr_log_samples *samples, uint64_t index)
     while (dropped + 1 < samples->count && samples->items[dropped + 1].index <= index) {
         dropped++;
     }
-    memmove(samples->items, samples->items + dropped, (samples->count - dropped) * sizeof(*samples->items));
+    memmove(samples->items, samples->items + dropped,
+            (samples->count - dropped) * sizeof(*samples->items));
     samples->count -= dropped;
     samples->items[0] = start;
 }
@@ -111,7 +113,8 @@ uint64_t sr_log_samples_bytes_after(const struct sr_log_samples *samples, uint64
     return last_of(samples)->bytes - bytes_at(samples, index);
 }
 
-uint64_t sr_log_samples_index_before(const struct sr_log_samples *samples, uint64_t to, uint64_t bytes)
+uint64_t sr_log_samples_index_before(const struct sr_log_samples *samples, uint64_t to,
+                                     uint64_t bytes)
 {
     uint64_t end = bytes_at(samples, to);
     uint64_t low = samples->items[0].index;

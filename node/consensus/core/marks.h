@@ -16,13 +16,15 @@ struct sr_log_sample {
 };
 
 struct sr_log_samples {
-    struct sr_log_sample *items; /* ascending; the first: where the log was released; the last: its end */
+    struct sr_log_sample
+        *items; /* ascending; the first: where the log was released; the last: its end */
     size_t count;
     size_t capacity;
 };
 
 /* A log whose entries (first, last] take @bytes. */
-void sr_log_samples_init(struct sr_log_samples *samples, uint64_t first, uint64_t last, uint64_t bytes);
+void sr_log_samples_init(struct sr_log_samples *samples, uint64_t first, uint64_t last,
+                         uint64_t bytes);
 void sr_log_samples_close(struct sr_log_samples *samples);
 /* An entry of @size bytes is appended. */
 void sr_log_samples_add(struct sr_log_samples *samples, size_t size);
@@ -34,6 +36,7 @@ void sr_log_samples_release(struct sr_log_samples *samples, uint64_t index);
 uint64_t sr_log_samples_bytes_after(const struct sr_log_samples *samples, uint64_t index);
 /* The highest index that has at least @bytes of entries between it and @to. If there is none: where
  * the marks begin. */
-uint64_t sr_log_samples_index_before(const struct sr_log_samples *samples, uint64_t to, uint64_t bytes);
+uint64_t sr_log_samples_index_before(const struct sr_log_samples *samples, uint64_t to,
+                                     uint64_t bytes);
 
 #endif

@@ -77,8 +77,8 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
     if (peer != NULL && (peer->rollback.is_rolled_back || peer->lost != 0)) {
         return false; /* libraft still counts entries that it has lost */
     }
-    if (!sr_core_is_responsive(core, member) || raft_match_index(&core->raft, member, &match) != 0 ||
-        match == 0) {
+    if (!sr_core_is_responsive(core, member) ||
+        raft_match_index(&core->raft, member, &match) != 0 || match == 0) {
         return false;
     }
     /* The marks cover only the log that we still have. A member whose last entry is no longer in
@@ -126,7 +126,8 @@ static struct step demote(struct sr_core *core, bool responding)
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *server = &conf->servers[i];
         const struct sr_core_member *desired = sr_core_desired(core, server->id);
-        if (server->role == RAFT_VOTER && !should_vote(desired) && server->id != core->options.self &&
+        if (server->role == RAFT_VOTER && !should_vote(desired) &&
+            server->id != core->options.self &&
             sr_core_is_responsive(core, server->id) == responding &&
             would_have_quorum(core, server->id, false)) {
             return (struct step){.kind = desired == NULL ? REMOVE : ASSIGN,

@@ -32,7 +32,7 @@ struct sr_core_batch {
     struct sr_core_batch *next;
     struct raft_apply request; /* on the leader; libraft links it into its own queue */
     bool queued;               /* it is in libraft's queue, and its memory must stay */
-    bool appended;               /* index and term are known */
+    bool appended;             /* index and term are known */
     bool lost;                 /* the leader did not answer: see unsettled.c */
     uint64_t id;               /* by which the leader's answer names a forwarded batch */
     uint64_t member;           /* to whom it was forwarded; 0: proposed here */
@@ -61,8 +61,8 @@ struct sr_core_batches {
     struct sr_core_list forwarded; /* struct sr_core_forwarded, waiting */
     size_t forwarded_count;
     size_t forwarded_bytes;
-    bool own_first;              /* the next entry takes own commands first */
-    struct sr_core_batch *list;  /* on their way */
+    bool own_first;                 /* the next entry takes own commands first */
+    struct sr_core_batch *list;     /* on their way */
     struct sr_core_batch *finished; /* to be freed at the end of the turn */
     struct sr_group_commit group_commit;
     unsigned in_flight; /* entries in libraft's queue */
@@ -141,11 +141,11 @@ struct sr_core_snapshots {
     bool submitted;
     uint64_t not_before_ms; /* the disk had no space for it */
     bool releasing;
-    uint64_t unfinished; /* a release up to here has further steps; 0: none has */
-    uint64_t resume_ms;  /* when the next is due */
-    uint64_t released;   /* the log was told to release up to here */
-    uint64_t truncate_index;     /* no entry up to here is to be kept */
-    uint64_t hold;       /* but all from here on stay on disk; 0: none need to */
+    uint64_t unfinished;     /* a release up to here has further steps; 0: none has */
+    uint64_t resume_ms;      /* when the next is due */
+    uint64_t released;       /* the log was told to release up to here */
+    uint64_t truncate_index; /* no entry up to here is to be kept */
+    uint64_t hold;           /* but all from here on stay on disk; 0: none need to */
 };
 
 /* ---- members ---- */
@@ -219,11 +219,11 @@ struct sr_core_peer {
     char address[24];
     bool up;
     bool went_down;
-    bool hinted;          /* it has told us @hint */
-    uint64_t hint;        /* its last index */
-    uint64_t append_term; /* of the last AppendEntries it sent us */
+    bool hinted;           /* it has told us @hint */
+    uint64_t hint;         /* its last index */
+    uint64_t append_term;  /* of the last AppendEntries it sent us */
     uint64_t responded_ms; /* when it last answered one of ours, in this term; 0: not yet */
-    bool impaired;        /* as reported in that response: see sr_core_is_impaired */
+    bool impaired;         /* as reported in that response: see sr_core_is_impaired */
     /* The last success that we have answered to it (commits.c). */
     uint64_t accepted_term;
     uint64_t accepted_index;
@@ -231,11 +231,11 @@ struct sr_core_peer {
     bool was_commit_only; /* its last AppendEntries brought a commit, and nothing else */
     /* On the leader. */
     uint64_t notified_commit; /* the commit index that it was last told */
-    uint64_t awaited;     /* the last entry that its clients wait for */
+    uint64_t awaited;         /* the last entry that its clients wait for */
     uint64_t notified_term;   /* of the last AppendEntries that it was sent */
-    bool has_conflict;    /* it contradicts an entry that is committed here: not heard as a leader */
+    bool has_conflict; /* it contradicts an entry that is committed here: not heard as a leader */
     uint64_t reported_term; /* the term that it has for the entry in doubt; 0: no answer yet */
-    uint64_t lost;      /* it acknowledged entries up to here and has lost some; 0: it has all */
+    uint64_t lost; /* it acknowledged entries up to here and has lost some; 0: it has all */
     /* Entries under way: sent, and neither accepted nor refused yet. */
     uint64_t sent_term;
     uint64_t sent_prev;
@@ -263,11 +263,11 @@ struct sr_core_members {
     size_t desired_count;
     uint64_t learned[SR_PEERS_MAX];
     size_t learned_count;
-    bool has_membership;   /* the desired members come from the cluster record */
+    bool has_membership;     /* the desired members come from the cluster record */
     bool membership_pending; /* the record is new: the next applied entry gives membership_index */
     uint64_t membership_index;
     uint64_t retry_ms; /* no change of members before */
-    bool is_paused;       /* nothing is proposed until the next change has been appended */
+    bool is_paused;    /* nothing is proposed until the next change has been appended */
     struct raft_change request;
     /* libraft's configuration as members.c saw it last. */
     uint64_t seen_committed;
@@ -295,7 +295,7 @@ struct sr_core_boot {
 
 /* A leadership transfer that waits until the other member has all of our log. */
 struct sr_core_transfer_wait {
-    bool is_waiting;        /* nothing is proposed meanwhile */
+    bool is_waiting;   /* nothing is proposed meanwhile */
     uint64_t since_ms; /* 0: it does not wait */
     uint64_t not_before_ms;
 };

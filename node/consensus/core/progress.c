@@ -26,7 +26,7 @@ static void add_member(struct sr_core *core, uint64_t member)
     one->up = sr_core_is_responsive(core, member);
     one->caught_up = sr_core_caught_up(core, member);
     one->rolled_back = peer == NULL ? core->rollback.finding.member != 0
-                                 : peer->rollback.is_rolled_back || peer->lost != 0;
+                                    : peer->rollback.is_rolled_back || peer->lost != 0;
     one->match_index = raft_match_index(&core->raft, member, &match) == 0 ? match : 0;
     if (peer != NULL) {
         one->snapshot_bytes = peer->snapshot_bytes;
@@ -98,7 +98,7 @@ static bool has_changed(struct sr_core *core)
         const struct sr_member_progress *reported = &core->progress.members[i];
         if (reported->up != sr_core_is_responsive(core, reported->id) ||
             (reported->caught_up ? sr_core_is_impaired(core, reported->id)
-                             : sr_core_caught_up(core, reported->id))) {
+                                 : sr_core_caught_up(core, reported->id))) {
             return true;
         }
     }
@@ -117,7 +117,7 @@ void sr_core_progress_step(struct sr_core *core)
 }
 
 void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *peer,
-                           const Strongroom__Progress *message)
+                               const Strongroom__Progress *message)
 {
     struct sr_core_progress *progress = &core->progress;
     if (message->term != raft_current_term(&core->raft) || core->leader != peer->id ||

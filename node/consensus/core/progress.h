@@ -18,10 +18,10 @@ enum sr_role { SR_ROLE_NONE, SR_ROLE_LEARNER, SR_ROLE_VOTER };
 struct sr_member_progress {
     uint64_t id;
     enum sr_role role;
-    bool up;        /* the leader can talk to it */
-    bool caught_up; /* it has nearly all of the log, and is not impaired (decision 0074) */
-    bool rolled_back;  /* its log lacks what it once had: it has no vote until it has caught up */
-    uint64_t match_index; /* it certainly has the log up to here */
+    bool up;          /* the leader can talk to it */
+    bool caught_up;   /* it has nearly all of the log, and is not impaired (decision 0074) */
+    bool rolled_back; /* its log lacks what it once had: it has no vote until it has caught up */
+    uint64_t match_index;    /* it certainly has the log up to here */
     uint64_t snapshot_bytes; /* of a snapshot that it is fetching */
     uint64_t snapshot_total; /* 0: it fetches none */
 };

@@ -45,7 +45,7 @@ struct sr_read {
     struct sr_read_lease *leases; /* owned */
     size_t lease_count;           /* at most SR_LEASE_QUERIES_MAX */
     bool renews;                  /* let them begin anew, unless they have run out */
-    size_t position;                 /* consensus fills it in: of the first one in its question */
+    size_t position;              /* consensus fills it in: of the first one in its question */
 };
 static inline void sr_read_free(struct sr_read *read) /* NULL is fine */
 {

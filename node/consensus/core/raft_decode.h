@@ -10,7 +10,8 @@
 /* ---- raft_decode_append.c ---- */
 
 /* Count a message of @peer that breaks a rule, and log @reason. */
-void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer, const char *reason);
+void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer,
+                            const char *reason);
 /* Give @message to libraft, as one from @peer. */
 void sr_core_deliver(struct sr_core *core, struct sr_core_peer *peer, struct raft_message *message);
 /* Check @message, whose entries have their data in @payload, and deliver what libraft can take. */

@@ -14,7 +14,8 @@
 /* A follower takes no more entries when its apply backlog is this many times its bounds. */
 #define BACKLOG_FACTOR 4
 
-void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer, const char *reason)
+void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer,
+                            const char *reason)
 {
     sr_count(&core->metrics->rejected_messages, 1);
     sr_log(SR_LOG_ERROR, "consensus", "message refused", "member=%016" PRIx64 " reason=\"%s\"",
@@ -73,7 +74,7 @@ static bool conflicts_with_committed(const struct sr_core *core, uint64_t index,
 }
 
 static bool detect_conflict(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__AppendEntries *message)
+                            const Strongroom__AppendEntries *message)
 {
     if (message->term < raft_current_term(&core->raft) ||
         !sr_core_guard_enabled(core, SR_GUARD_COMMITTED)) {
@@ -105,8 +106,8 @@ static bool overloaded(const struct sr_core *core)
 /* Deliver the entries [from, to) of @message as a message of their own. libraft wants them in one
  * allocation. */
 static void deliver_range(struct sr_core *core, struct sr_core_peer *peer,
-                         const Strongroom__AppendEntries *message, size_t from, size_t to,
-                         struct sr_reader *reader)
+                          const Strongroom__AppendEntries *message, size_t from, size_t to,
+                          struct sr_reader *reader)
 {
     struct raft_message request = {.type = RAFT_APPEND_ENTRIES};
     struct raft_append_entries *append = &request.append_entries;
@@ -195,7 +196,8 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     peer->append_term = message->term;
-    peer->was_commit_only = message->n_entries == 0 && message->leader_commit > core->raft.commit_index;
+    peer->was_commit_only =
+        message->n_entries == 0 && message->leader_commit > core->raft.commit_index;
     if (message->term >= raft_current_term(&core->raft)) {
         core->leader_contact_ms = core->now_ms;
     }
@@ -226,7 +228,7 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
 /* @peer may have lost entries that it had acknowledged in this term. libraft takes its answer for a
  * late message, and sends nothing more. So @peer catches up from the log on disk. */
 static void detect_lost_entries(struct sr_core *core, struct sr_core_peer *peer,
-                        const Strongroom__AppendEntriesResult *message)
+                                const Strongroom__AppendEntriesResult *message)
 {
     raft_index match = 0;
     if (message->rejected != 0 && raft_match_index(&core->raft, peer->id, &match) == 0 &&

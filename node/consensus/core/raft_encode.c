@@ -173,7 +173,8 @@ static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
 static void encode_append_result(struct sr_core *core, struct sr_core_peer *peer,
                                  const struct raft_append_entries_result *result)
 {
-    if (sr_core_rollback_report_pending(core, peer) || !sr_core_commits_should_respond(core, peer, result)) {
+    if (sr_core_rollback_report_pending(core, peer) ||
+        !sr_core_commits_should_respond(core, peer, result)) {
         return;
     }
     Strongroom__AppendEntriesResult message = STRONGROOM__APPEND_ENTRIES_RESULT__INIT;

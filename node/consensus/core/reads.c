@@ -55,7 +55,7 @@ void sr_core_reads_applied(struct sr_core *core)
 }
 
 void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
-                              const Strongroom__ReadIndexReply *reply)
+                             const Strongroom__ReadIndexReply *reply)
 {
     sr_check(core->reads.is_in_flight);
     struct sr_core_reads *reads = &core->reads;
@@ -110,7 +110,8 @@ static void collect_reads(struct sr_core *core)
     struct sr_core_reads *reads = &core->reads;
     sr_buf_clear(&reads->lease_queries.ids[0]);
     sr_buf_clear(&reads->lease_queries.ids[1]);
-    while (reads->waiting.head != NULL && sr_core_leases_add_query(core, read_of(reads->waiting.head))) {
+    while (reads->waiting.head != NULL &&
+           sr_core_leases_add_query(core, read_of(reads->waiting.head))) {
         sr_core_list_push(&reads->in_flight, sr_core_list_pop(&reads->waiting));
     }
 }
@@ -148,7 +149,7 @@ void sr_core_reads_step(struct sr_core *core)
 
 /* A peer asks for an index. Only its newest question counts. */
 void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *peer,
-                       const Strongroom__ReadIndex *message)
+                                  const Strongroom__ReadIndex *message)
 {
     uint64_t round = message->round;
     if (!sr_core_is_leader(core)) {
@@ -165,7 +166,7 @@ void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *pee
 }
 
 void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
-                        const Strongroom__ReadIndexReply *reply)
+                                const Strongroom__ReadIndexReply *reply)
 {
     struct sr_core_reads *reads = &core->reads;
     if (!reads->is_in_flight || reads->round_leader != peer->id || reads->round != reply->round) {
@@ -181,7 +182,7 @@ void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
 
 /* Answer at once, in order with libraft's messages. Our term is durable already. */
 void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__TermProbe *probe)
+                                const Strongroom__TermProbe *probe)
 {
     if (probe->entry == 0 && core->rollback.is_waiting) {
         return; /* this node may have forgotten a later term */
@@ -198,7 +199,7 @@ void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
 }
 
 void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer *peer,
-                             const Strongroom__TermProbeReply *reply)
+                                      const Strongroom__TermProbeReply *reply)
 {
     const struct sr_core_reads *reads = &core->reads;
     if (reply->entry != 0) {
@@ -230,8 +231,7 @@ void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
 static void expire(struct sr_core *core, struct sr_core_list *list)
 {
     struct sr_core_list kept = {0};
-    for (struct sr_msg *msg = sr_core_list_pop(list); msg != NULL;
-         msg = sr_core_list_pop(list)) {
+    for (struct sr_msg *msg = sr_core_list_pop(list); msg != NULL; msg = sr_core_list_pop(list)) {
         struct sr_read *read = read_of(msg);
         if (read->deadline_ms > core->now_ms) {
             sr_core_list_push(&kept, msg);
@@ -263,7 +263,8 @@ void sr_core_reads_tick(struct sr_core *core)
 
 void sr_core_reads_close(struct sr_core *core)
 {
-    struct sr_core_list *lists[] = {&core->reads.waiting, &core->reads.in_flight, &core->reads.ready};
+    struct sr_core_list *lists[] = {&core->reads.waiting, &core->reads.in_flight,
+                                    &core->reads.ready};
     for (size_t i = 0; i < 3; i++) {
         for (struct sr_msg *msg = sr_core_list_pop(lists[i]); msg != NULL;
              msg = sr_core_list_pop(lists[i])) {

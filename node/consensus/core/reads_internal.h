@@ -11,7 +11,7 @@
 
 /* The round has found @index for all reads in it. @reply: of the leader; NULL: we lead. */
 void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
-                              const Strongroom__ReadIndexReply *reply);
+                             const Strongroom__ReadIndexReply *reply);
 /* The round has failed: its reads wait for the next one. */
 void sr_core_reads_abort_round(struct sr_core *core);
 

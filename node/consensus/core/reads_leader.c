@@ -116,7 +116,8 @@ static void start_round(struct sr_core *core)
     sr_core_reads_probe(core);
 }
 
-/* Whether we are a majority with @requester, or if that is NULL, with those who confirmed this round.
+/* Whether we are a majority with @requester, or if that is NULL, with those who confirmed this
+ * round.
  */
 static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requester)
 {
@@ -129,9 +130,9 @@ static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requeste
         }
         struct sr_core_peer *peer = sr_core_peer(core, conf->servers[i].id);
         voters++;
-        confirmed += peer == NULL    ? conf->servers[i].id == core->options.self
+        confirmed += peer == NULL        ? conf->servers[i].id == core->options.self
                      : requester != NULL ? peer == requester
-                                     : peer->term_confirmed;
+                                         : peer->term_confirmed;
     }
     return confirmed > voters / 2 || !sr_core_guard_enabled(core, SR_GUARD_READ_ROUND);
 }

@@ -203,7 +203,7 @@ static void apply_rules(struct sr_core *core, const Strongroom__RollbackCheck *r
 }
 
 static void handle_report(struct sr_core *core, struct sr_core_peer *peer,
-                        const Strongroom__RollbackCheck *report)
+                          const Strongroom__RollbackCheck *report)
 {
     struct sr_core_rollback *check = &core->rollback;
     struct sr_log_position last = electable_log(report);

@@ -89,7 +89,8 @@ static uint64_t releasable(const struct sr_core *core)
 {
     uint64_t last = core->snapshots.index;
     uint64_t entries = core->options.log_retention_entries;
-    uint64_t index = sr_log_samples_index_before(&core->samples, last, core->options.log_retention_bytes);
+    uint64_t index =
+        sr_log_samples_index_before(&core->samples, last, core->options.log_retention_bytes);
     if (entries > 0 && last > entries && last - entries > index) {
         index = last - entries;
     }
@@ -128,8 +129,9 @@ enum sr_truncate_status sr_core_truncate_log(struct sr_core *core, uint64_t inde
     snapshots->truncate_index = index;
     if (has_entries_to_truncate(core)) {
         /* It takes a new snapshot, and the last entry of a snapshot stays. */
-        return core->log_last > index && core->log_last > snapshots->index ? SR_TRUNCATE_PENDING
-                                                                           : SR_TRUNCATE_NEEDS_ENTRY;
+        return core->log_last > index && core->log_last > snapshots->index
+                   ? SR_TRUNCATE_PENDING
+                   : SR_TRUNCATE_NEEDS_ENTRY;
     }
     release_log(core);
     return snapshots->released >= index ? SR_TRUNCATE_DONE : SR_TRUNCATE_PENDING;
@@ -165,7 +167,8 @@ static unsigned trailing(const struct sr_core *core, uint64_t index)
     if (!sr_core_guard_enabled(core, SR_GUARD_TRAILING)) {
         return 0;
     }
-    uint64_t from = sr_log_samples_index_before(&core->samples, index, core->options.trailing_bytes);
+    uint64_t from =
+        sr_log_samples_index_before(&core->samples, index, core->options.trailing_bytes);
     if (from < core->snapshots.truncate_index && core->snapshots.truncate_index < index) {
         from = core->snapshots.truncate_index;
     }

@@ -16,7 +16,7 @@
 #include "proto/limits.h"
 
 #define GRACE_PERIOD_MS 2000
-#define RETRY_MS    1000
+#define RETRY_MS        1000
 
 /* Whether the state has no space, so that nothing is proposed any more. */
 static bool state_blocks(const struct sr_core *core)

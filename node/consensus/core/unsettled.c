@@ -53,7 +53,7 @@ static bool entry_contains(const uint8_t *data, size_t size, const struct sr_cor
  * at all batches, not only at lost ones: the leader's answer may get lost while the link stays up.
  * If the entry were not recognised now, the batch would later seem never to have happened. */
 void sr_core_unknown_outcome_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
-                               size_t size)
+                                     size_t size)
 {
     struct sr_core_batch *next = NULL;
     for (struct sr_core_batch *batch = core->batches.list; batch != NULL; batch = next) {

@@ -186,7 +186,8 @@ static inline void check_living(struct years *years)
     const char *name = world->target.name;
     struct sr_backup_window window;
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);
-    struct sr_restore_options wish = {.cluster_id = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
+    struct sr_restore_options wish = {.cluster_id =
+                                          sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     if (newest != NULL && sr_backup_can_decrypt(record, newest) && chance(years, 2) == 0 &&
         newest->missing_ms == 0) {
         wish.public_key = record->public_key.data; /* it has signed a snapshot that is there */

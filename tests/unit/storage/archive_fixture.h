@@ -17,12 +17,12 @@
 
 static uint8_t archive_wrapping_key[SR_KEY_BYTES + 1] = "the archive key of these tests 3";
 
-static inline int archive_wrap(void *arg, const uint8_t data_key[SR_KEY_BYTES], struct sr_bytes context,
-                               struct sr_buf *wrapped, struct sr_err *err)
+static inline int archive_wrap(void *arg, const uint8_t data_key[SR_KEY_BYTES],
+                               struct sr_bytes context, struct sr_buf *wrapped, struct sr_err *err)
 {
     struct sr_aead *aead = sr_aead_new(arg);
     int rc = sr_aead_encrypt(aead, 99, 0, context.data, context.size, data_key, SR_KEY_BYTES,
-                     sr_buf_extend(wrapped, SR_KEY_BYTES + SR_AEAD_TAG_BYTES), err);
+                             sr_buf_extend(wrapped, SR_KEY_BYTES + SR_AEAD_TAG_BYTES), err);
 
     assert_int_equal(context.size, SR_ARCHIVE_CONTEXT_BYTES);
     sr_aead_free(aead);
@@ -37,7 +37,7 @@ static inline int archive_unwrap(void *arg, struct sr_bytes wrapped, struct sr_b
 
     if (wrapped.size == SR_KEY_BYTES + SR_AEAD_TAG_BYTES) {
         rc = sr_aead_decrypt(aead, 99, 0, context.data, context.size, wrapped.data, SR_KEY_BYTES,
-                       ret_data_key, err);
+                             ret_data_key, err);
     }
     sr_aead_free(aead);
     return rc == SR_OK ? SR_OK : sr_err_set(err, SR_KEY, "no key opens it");
@@ -108,9 +108,10 @@ static inline struct sr_buf archive_full(struct fixture *fixture, struct sr_arch
     return buf;
 }
 
-static inline struct sr_buf archive_incremental(struct fixture *fixture, int64_t since, int64_t until,
-                                            const struct sr_time_marker *markers, size_t count,
-                                            uint64_t time_ms, struct sr_archive_info *ret)
+static inline struct sr_buf archive_incremental(struct fixture *fixture, int64_t since,
+                                                int64_t until, const struct sr_time_marker *markers,
+                                                size_t count, uint64_t time_ms,
+                                                struct sr_archive_info *ret)
 {
     struct sr_archive_options options = {
         .keys = &archive_keys, .markers = markers, .marker_count = count, .time_ms = time_ms};
@@ -118,13 +119,15 @@ static inline struct sr_buf archive_incremental(struct fixture *fixture, int64_t
     struct sr_archive_sink sink = {.put = archive_put, .arg = &buf};
     struct sr_err err = {0};
 
-    fixture_ok(sr_archive_write_incremental(fixture->store, since, until, &options, &sink, ret, &err),
-               &err);
+    fixture_ok(
+        sr_archive_write_incremental(fixture->store, since, until, &options, &sink, ret, &err),
+        &err);
     assert_int_equal(ret->bytes, buf.size);
     return buf;
 }
 
-static inline int archive_incremental_fail(struct fixture *fixture, int64_t since, struct sr_err *err)
+static inline int archive_incremental_fail(struct fixture *fixture, int64_t since,
+                                           struct sr_err *err)
 {
     struct sr_archive_options options = {.keys = &archive_keys};
     struct sr_buf buf = {0};

@@ -138,7 +138,7 @@ static inline Strongroom__Command *prune(const char *target, uint64_t first, uin
 }
 
 static inline Strongroom__Command *restore_tested(const char *target, uint64_t sequence, uint8_t id,
-                                          const char *reason)
+                                                  const char *reason)
 {
     Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST);
     Strongroom__BackupRestoreTest *result = commands_alloc(sizeof(*result));
@@ -193,7 +193,8 @@ static inline Strongroom__Command *random_backup(uint64_t *seed, int64_t revisio
     case 9:
         return prune(target, 1 + below(seed, 9), below(seed, 9), below(seed, 9));
     case 10:
-        return restore_tested(target, 1 + below(seed, 9), (uint8_t)number, below(seed, 2) == 0 ? "" : "no");
+        return restore_tested(target, 1 + below(seed, 9), (uint8_t)number,
+                              below(seed, 2) == 0 ? "" : "no");
     default:
         return below(seed, 6) == 0 ? remove_target(target) : init_backup((uint8_t)below(seed, 9));
     }

@@ -18,7 +18,7 @@ static inline char *text_of(const char *text)
 
 /* A member with id @id, named "n<id>" in zone @zone at "n<id>.example:2380". */
 static inline Strongroom__MemberInfo *member(uint64_t id, const char *zone, bool voter,
-                                               uint32_t feature_level)
+                                             uint32_t feature_level)
 {
     Strongroom__MemberInfo *record = commands_alloc(sizeof(*record));
     char text[64];

@@ -409,7 +409,8 @@ static inline void apply_fails(struct fixture *fixture, const Strongroom__Comman
 
 /* ---- answers ---- */
 
-static inline void *unpack_response(const struct sr_buf *body, const ProtobufCMessageDescriptor *type)
+static inline void *unpack_response(const struct sr_buf *body,
+                                    const ProtobufCMessageDescriptor *type)
 {
     static ProtobufCMessage *last;
     if (last != NULL) {
@@ -438,7 +439,8 @@ static inline Etcdserverpb__PutResponse *put_response(void)
 
 static inline Etcdserverpb__DeleteRangeResponse *delete_response(void)
 {
-    return unpack_response(&outcomes.list[0].body, &etcdserverpb__delete_range_response__descriptor);
+    return unpack_response(&outcomes.list[0].body,
+                           &etcdserverpb__delete_range_response__descriptor);
 }
 
 /* "key=value create/mod/version" of a pair; valid for the next few calls. */
@@ -460,7 +462,7 @@ static inline const char *pair_text(const Mvccpb__KeyValue *kv)
  * SR_API_NONE, and *@ret_response until the next answer; or the error. */
 static inline enum sr_api_error
 read_batched(struct fixture *fixture, const Etcdserverpb__RangeRequest *request, size_t keys_max,
-            Etcdserverpb__RangeResponse **ret_response, int64_t *ret_revision)
+             Etcdserverpb__RangeResponse **ret_response, int64_t *ret_revision)
 {
     struct sr_range *range = sr_range_new(request);
     enum sr_api_error error = SR_API_NONE;
@@ -487,7 +489,7 @@ read_batched(struct fixture *fixture, const Etcdserverpb__RangeRequest *request,
 /* The same of a transaction that only reads. */
 static inline enum sr_api_error
 read_txn_batched(struct fixture *fixture, const Etcdserverpb__TxnRequest *request, size_t work_max,
-                Etcdserverpb__TxnResponse **ret_response, int64_t *ret_revision)
+                 Etcdserverpb__TxnResponse **ret_response, int64_t *ret_revision)
 {
     struct sr_txn_read *read = sr_txn_read_new(request);
     enum sr_api_error error = SR_API_NONE;

@@ -57,8 +57,8 @@ static inline void fixture_init(struct fixture *fixture)
     fixture_ok(sr_keyring_create(fixture->keyring_path, fixture_master_key, FIXTURE_CLUSTER,
                                  FIXTURE_MEMBER, &err),
                &err);
-    fixture_ok(sr_keyring_open(fixture->keyring_path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER,
-                               &fixture->keyring, &err),
+    fixture_ok(sr_keyring_open(fixture->keyring_path, fixture_master_key, FIXTURE_CLUSTER,
+                               FIXTURE_MEMBER, &fixture->keyring, &err),
                &err);
     fixture->options = (struct sr_store_options){
         .dir = fixture->dir,

@@ -117,7 +117,7 @@ static inline Strongroom__Command *delete_role(const char *name)
 
 /* @end "": only @key; NULL: all from @key on. */
 static inline Strongroom__Command *grant_permission(const char *role, int type, const char *key,
-                                        const char *end)
+                                                    const char *end)
 {
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_GRANT);
     AUTH_REQUEST(command, role_grant, etcdserverpb__auth_role_grant_permission_request);
@@ -129,7 +129,8 @@ static inline Strongroom__Command *grant_permission(const char *role, int type, 
     return command;
 }
 
-static inline Strongroom__Command *revoke_permission(const char *role, const char *key, const char *end)
+static inline Strongroom__Command *revoke_permission(const char *role, const char *key,
+                                                     const char *end)
 {
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE);
     AUTH_REQUEST(command, role_revoke, etcdserverpb__auth_role_revoke_permission_request);

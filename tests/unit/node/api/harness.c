@@ -125,7 +125,7 @@ void sr_consensus_move_leader(struct sr_consensus *consensus_unused, uint64_t me
 }
 
 bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
-                   const char *name, const char *address)
+                     const char *name, const char *address)
 {
     (void)probes;
     (void)origin;
@@ -218,18 +218,18 @@ static int open_world(void **state, uint64_t disk_reserve_bytes)
     sr_mailbox_init(&world->mailbox, 16, on_wake, world);
     world->origin = sr_origins_add(&world->origins, &world->mailbox);
     world->env = (struct sr_api_env){.cluster_id = CLUSTER_ID,
-                                                 .member_id = MEMBER_ID,
-                                                 .members = members,
-                                                 .member_count = 2,
-                                                 .store = world->store,
-                                                 .request_timeout_ms = TIMEOUT_MS,
-                                                 .zone_failure_tolerance = 1,
-                                                 .watch_metrics = &world->watch_metrics,
-                                                 .watch_progress_interval_ms = 10 * 60 * 1000,
-                                                 .progress = progress,
-                                                 .feature_level = feature_level,
-                                                 .passwords = sr_passwords_new(&world->origins),
-                                                 .login_rules = STRONGROOM__LOGIN_POLICY__INIT};
+                                     .member_id = MEMBER_ID,
+                                     .members = members,
+                                     .member_count = 2,
+                                     .store = world->store,
+                                     .request_timeout_ms = TIMEOUT_MS,
+                                     .zone_failure_tolerance = 1,
+                                     .watch_metrics = &world->watch_metrics,
+                                     .watch_progress_interval_ms = 10 * 60 * 1000,
+                                     .progress = progress,
+                                     .feature_level = feature_level,
+                                     .passwords = sr_passwords_new(&world->origins),
+                                     .login_rules = STRONGROOM__LOGIN_POLICY__INIT};
     world->env.login_rules.token_idle_timeout_ms = 900000;
     world->env.login_rules.token_max_age_ms = 86400000;
     world->api = sr_api_new(&world->env, world->origin, &world->mailbox);
@@ -547,12 +547,14 @@ static void answer_all_reads(struct world *world, enum sr_api_error error, int t
         struct sr_read *read = sr_container(list, struct sr_read, msg);
         list = list->next;
         for (int i = 1; i < times; i++) {
-            sr_origins_post_result(&world->origins, read->origin, read->sequence, error, world->index);
+            sr_origins_post_result(&world->origins, read->origin, read->sequence, error,
+                                   world->index);
         }
         for (size_t i = 0; i < read->lease_count; i++) {
             read->leases[i].left_ms =
-                read->renews ? sr_lease_renew(world->store, read->leases[i].id, consensus.now_ms)
-                             : sr_lease_remaining_ms(world->store, read->leases[i].id, consensus.now_ms);
+                read->renews
+                    ? sr_lease_renew(world->store, read->leases[i].id, consensus.now_ms)
+                    : sr_lease_remaining_ms(world->store, read->leases[i].id, consensus.now_ms);
         }
         read->index = world->index;
         sr_origins_complete_read(&world->origins, read, error);

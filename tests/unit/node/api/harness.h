@@ -42,8 +42,8 @@ struct test_call {
 struct test_consensus {
     struct sr_consensus_info info;
     bool refuse;
-    bool lacks_memory;         /* for answers */
-    bool refuse_reads;         /* their requests hold too much */
+    bool lacks_memory;        /* for answers */
+    bool refuse_reads;        /* their requests hold too much */
     struct sr_msg *proposals; /* newest first */
     struct sr_msg *reads;
     size_t proposal_count;

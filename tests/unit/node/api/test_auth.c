@@ -240,7 +240,8 @@ static void no_other_member_can_say_that_a_password_is_right(void **state)
     struct test_call *login = caught_up(world, call(world, AUTH "Authenticate", &request.base));
     for (uint64_t slot = 0; slot < SERVICE_SLOTS; slot++) {
         for (uint64_t use = 1; use < 4; use++) {
-            sr_origins_post_result(&world->origins, world->origin, use << 16 | slot, SR_API_NONE, 0);
+            sr_origins_post_result(&world->origins, world->origin, use << 16 | slot, SR_API_NONE,
+                                   0);
         }
     }
     expect_error(finished(world, login), SR_API_AUTHENTICATION_FAILED);

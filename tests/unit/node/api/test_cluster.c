@@ -66,7 +66,7 @@ static void found_cluster(struct world *world)
     Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__MemberInfo *members[] = {record_of(5, "a", "z1"), record_of(7, "c", "z3"),
-                                           record_of(MEMBER_ID, "b", "z2")};
+                                         record_of(MEMBER_ID, "b", "z2")};
     init.members = members;
     init.n_members = 3;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT;
@@ -461,8 +461,8 @@ static void a_member_has_to_answer_at_its_new_address(void **state)
     struct test_call *test = member_update(world, 5, "https://new.example:2380");
     assert_int_equal(consensus.probed, 5);
     assert_int_equal(consensus.proposal_count, before);
-    sr_origins_post_result(&world->origins, world->origin, consensus.probed_as, SR_API_MEMBER_UNREACHABLE,
-                      0);
+    sr_origins_post_result(&world->origins, world->origin, consensus.probed_as,
+                           SR_API_MEMBER_UNREACHABLE, 0);
     turns(world);
     expect_error(test, SR_API_MEMBER_UNREACHABLE);
 

@@ -75,7 +75,7 @@ static void record_is_told(void **state)
     char second[] = "second";
     char addresses[][16] = {"a.example:2380", "b.example:2380"};
     Strongroom__MemberInfo members[] = {member_of(5, first, addresses[0], 2),
-                                          member_of(9, second, addresses[1], 0)};
+                                        member_of(9, second, addresses[1], 0)};
     Strongroom__MemberInfo *pointers[] = {&members[0], &members[1]};
     Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
     record.members = pointers;

@@ -243,7 +243,8 @@ static void test_changes_follow_within_seconds(void **state)
         put_some(world, 5);
         world_run(world, 12 * SECOND, SECOND);
         Strongroom__BackupCatalog *record = world_record(world);
-        const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+        const Strongroom__BackupChain *chain =
+            sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
         assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
         assert_int_equal(chain->completed, i + 1);
         sr_backup_job_measure(&world->members[0].changes, record);

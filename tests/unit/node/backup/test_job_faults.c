@@ -109,8 +109,7 @@ static void test_a_completion_that_is_proposed_twice_counts_once(void **state)
 }
 
 /* The first completion is applied, and then others take over and go on, before the second. */
-static bool complete_and_be_succeeded(struct member *member,
-                                      const Strongroom__BackupChange *change,
+static bool complete_and_be_succeeded(struct member *member, const Strongroom__BackupChange *change,
                                       enum sr_api_error *ret)
 {
     struct world *world = member->world;
@@ -425,7 +424,7 @@ static void test_a_full_catalogue_is_said_and_pruned(void **state)
     world_run(world, 2 * HOUR, 10 * SECOND);
     assert_int_equal(entries(world), 2);
     assert_in_range(claims_refused, 2, 40); /* later each time */
-    assert_int_equal(sr_counter_read(&member->full.metrics.failed[SR_BACKUP_RECORD]),
+    assert_int_equal(sr_counter_read(&member->full.metrics.failed[SR_BACKUP_CATALOG]),
                      claims_refused);
     world_close(world);
 }

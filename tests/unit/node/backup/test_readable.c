@@ -64,10 +64,10 @@ static uint64_t last_expiry(const struct world *world, uint64_t sequence)
     uint64_t last_ms = 0;
     for (size_t i = 0; i < world->count; i++) {
         entries[i] = (Strongroom__BackupEntry){.target = name,
-                                                .sequence = world->kept[i].sequence,
-                                                .index = world->kept[i].sequence,
-                                                .started_ms = world->kept[i].started_ms,
-                                                .test_passed = true};
+                                               .sequence = world->kept[i].sequence,
+                                               .index = world->kept[i].sequence,
+                                               .started_ms = world->kept[i].started_ms,
+                                               .test_passed = true};
         list[i] = &entries[i];
     }
     struct sr_readable_backups *readable =

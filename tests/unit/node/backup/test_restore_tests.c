@@ -133,7 +133,7 @@ static uint64_t failed(const struct drills *drills, enum sr_restore_test_reason 
 
 /* The newest snapshot; *ret_record is to be freed. */
 static const Strongroom__BackupEntry *newest(struct drills *drills,
-                                              Strongroom__BackupCatalog **ret_record)
+                                             Strongroom__BackupCatalog **ret_record)
 {
     *ret_record = world_record(drills->world);
     const Strongroom__BackupEntry *entry = sr_backup_newest(*ret_record, "far", false);
@@ -213,7 +213,7 @@ static Strongroom__RestoreTestResult *read_proof(struct drills *drills)
     size_t size = fread(data, 1, sizeof(data), file);
     fclose(file);
     fixture_ok(sr_test_result_open((struct sr_bytes){data, size}, FIXTURE_CLUSTER,
-                             drills->restore_tests->tester_keys, 1, &proof, &err),
+                                   drills->restore_tests->tester_keys, 1, &proof, &err),
                &err);
     return proof;
 }
@@ -593,7 +593,7 @@ static void test_what_was_not_taken_is_not_drilled_again(void **state)
     drills->refusals = 1;
     step(drills);
     assert_int_equal(result_of(drills, ""), NOT_DRILLED);
-    assert_int_equal(failed(drills, SR_RESTORE_TEST_RECORD), 1);
+    assert_int_equal(failed(drills, SR_RESTORE_TEST_CATALOG), 1);
     uint64_t fetched = sr_counter_read(&metrics(drills)->fetched_bytes);
     drills->world->now_ms += MINUTE;
     step(drills);

@@ -13,7 +13,7 @@
 #define NOW  (UINT64_C(20819) * DAY) /* 2027-01-01 00:00 */
 
 static struct sr_config_backup policy(unsigned last, unsigned daily, unsigned monthly,
-                                       unsigned yearly)
+                                      unsigned yearly)
 {
     struct sr_config_backup config = {0};
     config.retention.last = last;

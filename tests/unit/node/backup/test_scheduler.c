@@ -115,7 +115,8 @@ static void await(struct threads *threads, size_t snapshots)
     struct timespec pause = {.tv_nsec = 20000000};
     for (bool there = false; !there; nanosleep(&pause, NULL)) {
         Strongroom__BackupCatalog *record = world_record(threads->world);
-        const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+        const Strongroom__BackupChain *chain =
+            sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
         int64_t revision = sr_store_revision(threads->world->fixture.store);
         bool all = (chain != NULL && chain->until_revision == revision) ||
                    (record->n_entry > 0 && record->entry[0]->revision == revision);

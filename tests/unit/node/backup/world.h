@@ -234,10 +234,10 @@ static inline struct world *world_open(uint64_t every_ms)
     static char name[] = "far";
     world->target = (struct sr_config_target){.name = name, .url = world->url};
     world->config = (struct sr_config_backup){.targets = &world->target,
-                                               .targets_count = 1,
-                                               .every_ms = every_ms,
-                                               .changes_every_ms = 10 * SECOND,
-                                               .claim_timeout_ms = 30 * SECOND};
+                                              .targets_count = 1,
+                                              .every_ms = every_ms,
+                                              .changes_every_ms = 10 * SECOND,
+                                              .claim_timeout_ms = 30 * SECOND};
     world->config.retention.last = 100;
     world->config.retention.changes_days = 35;
     world->level = SR_FEATURE_LEVEL;
@@ -308,8 +308,8 @@ static inline void world_run(struct world *world, uint64_t span_ms, uint64_t ste
         for (unsigned i = 0; i < 3; i++) {
             struct member *member = &world->members[i];
             if (!member->dead) {
-                sr_time_samples_add(member->context.samples, sr_store_revision(world->fixture.store),
-                              world_wall_ms(member));
+                sr_time_samples_add(member->context.samples,
+                                    sr_store_revision(world->fixture.store), world_wall_ms(member));
                 sr_backup_job_renew(&member->full);
                 sr_backup_job_renew(&member->changes);
                 sr_backup_job_step(&member->full);

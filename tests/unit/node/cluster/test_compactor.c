@@ -17,10 +17,10 @@ struct run {
 static void run_for(struct run *run, uint64_t ms, bool leads)
 {
     for (uint64_t end_ms = run->now_ms + ms; run->now_ms < end_ms; run->now_ms += 1000) {
-        struct sr_compactor_input input = {.revision = run->revision,
-                                           .compacted = run->compacted,
-                                           .expired = run->revision -
-                                                      (int64_t)(run->compactor.retention_ms / 1000)};
+        struct sr_compactor_input input = {
+            .revision = run->revision,
+            .compacted = run->compacted,
+            .expired = run->revision - (int64_t)(run->compactor.retention_ms / 1000)};
         int64_t target = sr_compactor_tick(&run->compactor, run->now_ms + 1, leads, input);
         run->revision++;
         if (target != 0) {
@@ -41,7 +41,8 @@ static void off_without_a_limit(void **state)
 
 static void what_is_older_than_the_time_goes(void **state)
 {
-    struct run run = {.compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
+    struct run run = {
+        .compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
     (void)state;
     run_for(&run, 10 * MINUTE_MS, true);
     assert_int_equal(run.compactions, 0);
@@ -77,7 +78,8 @@ static void all_but_some_revisions_go(void **state)
 
 static void only_the_leader_compacts_and_a_new_one_knows_what_was(void **state)
 {
-    struct run run = {.compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
+    struct run run = {
+        .compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
     (void)state;
     run_for(&run, 60 * MINUTE_MS, false);
     assert_int_equal(run.compactions, 0);

@@ -29,7 +29,7 @@ static enum sr_consistency_result judge(const char *text, size_t member_count, b
     }
     odd_count = 0;
     return sr_consistency_compare(reports, count, INDEX, members, member_count, complete, odd,
-                             &odd_count);
+                                  &odd_count);
 }
 
 static void all_equal(void **state)

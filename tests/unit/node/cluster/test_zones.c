@@ -124,7 +124,8 @@ static enum sr_rule judge(const char *text, enum sr_rule_action action, uint64_t
 {
     struct drawn *drawn = draw(text);
     ret_text[0] = 0;
-    return sr_rules_validate(drawn->members, drawn->count, action, target, zone, zones_min, ret_text);
+    return sr_rules_validate(drawn->members, drawn->count, action, target, zone, zones_min,
+                             ret_text);
 }
 
 static void expect_allowed(const char *text, enum sr_rule_action action, uint64_t target)

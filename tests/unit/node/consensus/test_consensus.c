@@ -360,7 +360,8 @@ static void forget(struct node *node)
     struct sr_err err;
     uint64_t index = sr_store_applied_index(node->store);
     must(sr_raftlog_read(node->log, index, &scratch, &entry, &err), &err);
-    for (unsigned waited_ms = 0; !sr_consensus_truncate_log(node->consensus, index); waited_ms += 10) {
+    for (unsigned waited_ms = 0; !sr_consensus_truncate_log(node->consensus, index);
+         waited_ms += 10) {
         assert_true(waited_ms < PATIENCE_MS);
         sr_consensus_flush(node->consensus, sr_store_applied_index(node->store));
         usleep(10000);

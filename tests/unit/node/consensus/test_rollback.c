@@ -446,8 +446,9 @@ static void restarts_with_intact_disks_raise_no_alarm(uint64_t seed)
         sim_run(&sim, 5 * ELECTION_MS, NULL);
     }
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(
-            COUNT(i, rollbacks_detected) + COUNT(i, rollback_timeouts) + COUNT(i, rollback_conflicts), 0);
+        assert_int_equal(COUNT(i, rollbacks_detected) + COUNT(i, rollback_timeouts) +
+                             COUNT(i, rollback_conflicts),
+                         0);
     }
     finish();
 }

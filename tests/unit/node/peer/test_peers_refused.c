@@ -81,7 +81,7 @@ static void open_first(struct cluster *cluster)
     cluster_open_node(cluster, 0, "node-1", CLUSTER_ID);
 }
 
-#define REFUSED(name) STRONGROOM__HELLO__REFUSAL__##name
+#define REFUSED(name) STRONGROOM__HELLO__REJECTION__##name
 
 static void set_cluster(Strongroom__Hello *hello)
 {

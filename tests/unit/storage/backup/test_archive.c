@@ -99,7 +99,7 @@ static void a_full_archive_is_the_snapshot(void **state)
 static bool has_secret(struct sr_bytes data)
 {
     static const uint8_t secret[SR_BACKUP_SECRET_BYTES] = {[0 ... SR_BACKUP_SECRET_BYTES - 1] =
-                                                                0x5a};
+                                                               0x5a};
     return memmem(data.data, data.size, secret, sizeof(secret)) != NULL;
 }
 

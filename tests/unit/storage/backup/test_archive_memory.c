@@ -125,8 +125,9 @@ static void write_archive(struct fixture *fixture, const char *path, bool full)
     struct sr_archive_sink sink = {.put = put_file, .arg = &through};
     struct sr_archive_info info;
     struct sr_err err = {0};
-    int rc = full ? sr_archive_write_full(fixture->store, &options, &sink, &info, &err)
-                  : sr_archive_write_incremental(fixture->store, 1, 0, &options, &sink, &info, &err);
+    int rc = full
+                 ? sr_archive_write_full(fixture->store, &options, &sink, &info, &err)
+                 : sr_archive_write_incremental(fixture->store, 1, 0, &options, &sink, &info, &err);
     fixture_ok(rc, &err);
     end(&through, full ? "write full" : "write changes");
 }

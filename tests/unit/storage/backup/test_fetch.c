@@ -42,7 +42,8 @@ static int large_open(void **state)
     large->file = shipped_read(large->world, large->name);
     large->target = shipped_target(large->world);
     shipped_work(large->dir);
-    large->fetch = (struct sr_fetch){.target = large->target, .dir = large->dir, .is_background = true};
+    large->fetch =
+        (struct sr_fetch){.target = large->target, .dir = large->dir, .is_background = true};
     fixture_ok(sr_fetch_path(&large->fetch, large->manifest, large->path, &err), &err);
     (void)snprintf(large->part, sizeof(large->part), "%s.part", large->path);
     *state = large;
@@ -291,13 +292,13 @@ static void test_room(void **state)
     uint64_t room = 0;
     reset(large);
     fixture_ok(sr_fetch_space(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
-                             &room, &err),
+                              &room, &err),
                &err);
     assert_int_equal(wanted, large->plan->bytes);
     assert_true(room > 0);
     write_file(large->part, large->file.data, GROUP);
     fixture_ok(sr_fetch_space(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
-                             &room, &err),
+                              &room, &err),
                &err);
     assert_int_equal(wanted, large->plan->bytes - GROUP);
     large->fetch.dir = "/nowhere";

@@ -157,7 +157,8 @@ static int check_same(struct far *far, const struct sr_restore_options *wish, co
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         struct sr_plan *several = NULL;
         struct sr_err err = {0};
-        assert_int_equal(sr_plan_create_parallel(some(far, counts[i]), wish, &several, &err), status);
+        assert_int_equal(sr_plan_create_parallel(some(far, counts[i]), wish, &several, &err),
+                         status);
         assert_string_equal(err.text, why.text);
         check_same_plan(one, several);
         sr_plan_free(several);

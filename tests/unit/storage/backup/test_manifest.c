@@ -832,8 +832,8 @@ static void heir_open(struct heir *heir)
     }
     for (size_t i = 0; i + 1 < KEYS; i++) {
         Strongroom__BackupRetiredKey *former = heir->list[i] = &heir->former[i];
-        good(sr_rotation_chain_sign(heir->secrets[i]->signing_seed, heir->secrets[i + 1]->public_key,
-                                heir->signatures[i], &err),
+        good(sr_rotation_chain_sign(heir->secrets[i]->signing_seed,
+                                    heir->secrets[i + 1]->public_key, heir->signatures[i], &err),
              &err);
         strongroom__backup_retired_key__init(former);
         former->public_key = (ProtobufCBinaryData){32, heir->secrets[i]->public_key};
@@ -863,7 +863,8 @@ static void keys_follow_each_other(void **state)
         struct sr_manifest *manifest = heir_signs(&heir, who);
         assert_int_equal(manifest->body->n_retired_keys, who);
         for (size_t key = 0; key < KEYS; key++) {
-            assert_int_equal(sr_signers_include(manifest, heir.secrets[key]->public_key), key < who);
+            assert_int_equal(sr_signers_include(manifest, heir.secrets[key]->public_key),
+                             key < who);
         }
         assert_false(sr_signers_include(manifest, world.stranger->public_key));
         sr_manifest_free(manifest);
@@ -901,29 +902,32 @@ static void a_proof_is_of_who_may_prove(void **state)
     proof.archive_id = (ProtobufCBinaryData){16, world.info.header.id};
     proof.manifest_sha256 = (ProtobufCBinaryData){32, world.groups};
     proof.state_hash = (ProtobufCBinaryData){32, world.info.state_hash};
-    assert_int_equal(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err), SR_INVALID);
+    assert_int_equal(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err),
+                     SR_INVALID);
     static char control[] = "a terminal obeys \xc2\x9b";
     proof.reason = control;
-    assert_int_equal(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err), SR_INVALID);
+    assert_int_equal(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err),
+                     SR_INVALID);
     static char reason[] = "r\xc3\xa9sum\xc3\x9f \xe2\x80\x99 differs"; /* none in these */
     proof.reason = reason; /* it is not good: it says why */
     good(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err), &err);
     memcpy(keys[0], world.secret->public_key, 32);
     memcpy(keys[1], world.recovery->public_half.signing_key, 32);
     struct sr_bytes bytes = {file.data, file.size};
-    good(sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
+    good(sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read,
+                             &err),
          &err);
     assert_string_equal(read->tester, "drill-host");
     assert_string_equal(read->reason, reason);
     assert_int_equal(read->sequence, 7);
     strongroom__restore_test_result__free_unpacked(read, NULL);
-    assert_int_equal(
-        sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 1, &read, &err),
-        SR_REJECTED);
+    assert_int_equal(sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys,
+                                         1, &read, &err),
+                     SR_REJECTED);
     assert_text(err, "foreign: it is signed by SHA256:");
-    assert_int_equal(
-        sr_test_result_open(bytes, CLUSTER + 1, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
-        SR_REJECTED);
+    assert_int_equal(sr_test_result_open(bytes, CLUSTER + 1,
+                                         (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
+                     SR_REJECTED);
     assert_text(err, "foreign: it is of cluster");
     for (size_t bit = 0; bit < file.size * 8; bit++) {
         file.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
@@ -936,9 +940,10 @@ static void a_proof_is_of_who_may_prove(void **state)
     assert_int_equal(open_bytes(file.data, file.size, NULL, &err), SR_CORRUPT);
     sr_buf_close(&file);
     struct file manifest = full_of(4, NULL);
-    assert_int_equal(sr_test_result_open((struct sr_bytes){manifest.bytes.data, manifest.bytes.size}, 0,
-                                   (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
-                     SR_CORRUPT);
+    assert_int_equal(
+        sr_test_result_open((struct sr_bytes){manifest.bytes.data, manifest.bytes.size}, 0,
+                            (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
+        SR_CORRUPT);
     sr_buf_close(&manifest.bytes);
 }
 

@@ -412,7 +412,8 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
     shipped_refused(world, &wish, SR_NOT_FOUND, "were never shipped, or are gone");
     wish = (struct sr_restore_options){.time_ms = before_ms + SECOND / 2};
     shipped_refused(world, &wish, SR_NOT_FOUND, "were never shipped, or are gone");
-    wish = (struct sr_restore_options){.sequence = 1}; /* a restore test of it goes as far as it can */
+    wish =
+        (struct sr_restore_options){.sequence = 1}; /* a restore test of it goes as far as it can */
     plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->revision, before);
     assert_true(shipped_has_note(plan, "are missing"));

@@ -318,8 +318,8 @@ static void test_the_same_changes_once_more(void **state)
             assert_int_equal(sr_plan_last(plan)->body->sequence, sequence);
             sr_plan_free(plan);
         }
-        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 1, until_of(one), SR_OBJECT_MANIFEST,
-                       name);
+        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 1, until_of(one),
+                       SR_OBJECT_MANIFEST, name);
         shipped_remove(world, name);
     }
     sr_plan_free(all);

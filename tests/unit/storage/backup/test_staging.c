@@ -395,8 +395,8 @@ static void it_stops_at_any_time(void **state)
     }
     fixture_flush(source);
     struct sr_time_marker marks[] = {{first - 3, 900},   {first + 4, 1000}, {first + 5, 2000},
-                                      {first + 5, 2500},  {first + 9, 1500}, {first + 10, 4000},
-                                      {first + 20, 4500}, {first + 30, 4600}};
+                                     {first + 5, 2500},  {first + 9, 1500}, {first + 10, 4000},
+                                     {first + 20, 4500}, {first + 30, 4600}};
     chain.archives[1] = archive_incremental(source, first, 0, marks, 8, 5000, &chain.infos[1]);
     static const struct {
         uint64_t until_ms;

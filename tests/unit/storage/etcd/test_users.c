@@ -29,8 +29,7 @@ static struct sr_buf pack(const Strongroom__AuthState *record)
 }
 
 /* Write @record as etcd has it, and read that into @ret. */
-static int through_etcd(const Strongroom__AuthState *record, struct sr_buf *ret,
-                        struct sr_err *err)
+static int through_etcd(const Strongroom__AuthState *record, struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_buf file = {0};
     struct sr_buf packed = pack(record);

@@ -49,7 +49,8 @@ static void put_file(const void *data, size_t size, mode_t mode)
 static int read_kek(uint8_t out[SR_KEY_BYTES], struct sr_err *err)
 {
     struct sr_master_keys *read = NULL;
-    int status = sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &read, err);
+    int status =
+        sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &read, err);
     if (status == SR_OK) {
         memcpy(out, read->keys[0], SR_KEY_BYTES);
         sr_master_keys_free(read);

@@ -117,8 +117,8 @@ static int decode(const struct sr_name_cipher *codec, const uint8_t *encrypted_n
                   uint8_t ret_name[SR_SHORT_NAME_BYTES_MAX], size_t *ret_size, struct sr_err *err)
 {
     struct sr_buf name = {0};
-    int status = sr_name_decrypt(codec, (struct sr_bytes){0}, (struct sr_bytes){encrypted_name, size},
-                               &name, err);
+    int status = sr_name_decrypt(codec, (struct sr_bytes){0},
+                                 (struct sr_bytes){encrypted_name, size}, &name, err);
     if (status == SR_OK) {
         memcpy(ret_name, name.data, name.size);
         *ret_size = name.size;
@@ -221,8 +221,9 @@ static void names_order_as_memcmp(void **state)
             int expected = sr_bytes_compare((struct sr_bytes){a->bytes, a->size},
                                             (struct sr_bytes){b->bytes, b->size});
             for (size_t c = 0; c < codec_count; c++) {
-                int order = sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
-                                           b->encrypted_name, b->encrypted_name_size + 8);
+                int order =
+                    sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
+                                    b->encrypted_name, b->encrypted_name_size + 8);
                 wrong += sign(order) != sign(expected);
             }
         }
@@ -268,7 +269,7 @@ static void garbage_has_an_order_too(void **state)
             order[i][k] = sign(
                 sr_name_compare(codecs[codec_count - 1], bytes[i], sizes[i], bytes[k], sizes[k]));
             assert_int_equal(order[i][k], sign(sr_name_compare(codecs[0], bytes[i], sizes[i],
-                                                              bytes[k], sizes[k])));
+                                                               bytes[k], sizes[k])));
         }
     }
     for (size_t i = 0; i < COUNT; i++) {
@@ -325,7 +326,7 @@ static void *compare_in_a_thread(void *arg)
                                         (struct sr_bytes){b->bytes, b->size});
         for (size_t c = 0; c < codec_count; c++) {
             *wrong += sign(sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
-                                          b->encrypted_name, b->encrypted_name_size + 8)) !=
+                                           b->encrypted_name, b->encrypted_name_size + 8)) !=
                       sign(expected);
         }
     }
@@ -357,7 +358,7 @@ static void cost_of_a_comparison(void **state)
         for (size_t i = 0; i < 200000; i++) {
             const struct name *b = &names[i % name_count];
             sum += sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
-                                  b->encrypted_name, b->encrypted_name_size + 8);
+                                   b->encrypted_name, b->encrypted_name_size + 8);
         }
         uint64_t each = (sr_clock_monotonic_ns() - start) / 200000;
         print_message("comparison by %s: %llu ns (%d)\n", c == 0 ? "OpenSSL" : "AES-NI",

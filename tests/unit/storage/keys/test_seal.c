@@ -41,12 +41,12 @@ static void what_is_sealed_opens_in_any_order_and_in_place(void **state)
         counters[size] = sr_aead_next_counter(sealer);
         memcpy(sealed[size], plain, size);
         assert_int_equal(sr_aead_encrypt(sealer, SR_DOMAIN_RECORD, counters[size], aad, sizeof(aad),
-                                 sealed[size], size, sealed[size], NULL),
+                                         sealed[size], size, sealed[size], NULL),
                          0);
     }
     for (size_t size = 300; size-- > 0;) {
         assert_int_equal(sr_aead_decrypt(sealer, SR_DOMAIN_RECORD, counters[size], aad, sizeof(aad),
-                                   sealed[size], size, sealed[size], NULL),
+                                         sealed[size], size, sealed[size], NULL),
                          0);
         assert_memory_equal(sealed[size], plain, size);
     }
@@ -65,8 +65,8 @@ static void nothing_else_opens(void **state)
     uint8_t out[sizeof(plain)];
     struct sr_err err;
 
-    assert_int_equal(sr_aead_encrypt(sealer, 1, 7, aad, sizeof(aad), plain, sizeof(plain), sealed, NULL),
-                     0);
+    assert_int_equal(
+        sr_aead_encrypt(sealer, 1, 7, aad, sizeof(aad), plain, sizeof(plain), sealed, NULL), 0);
     for (size_t bit = 0; bit < sizeof(sealed) * 8; bit++) {
         sealed[bit / 8] ^= (uint8_t)(1U << (bit % 8));
         memset(out, 0xee, sizeof(out));
@@ -76,18 +76,21 @@ static void nothing_else_opens(void **state)
         assert_memory_equal(out, zeros, sizeof(out));
         sealed[bit / 8] ^= (uint8_t)(1U << (bit % 8));
     }
-    assert_int_equal(sr_aead_decrypt(sealer, 2, 7, aad, sizeof(aad), sealed, sizeof(plain), out, &err),
-                     SR_CORRUPT);
-    assert_int_equal(sr_aead_decrypt(sealer, 1, 8, aad, sizeof(aad), sealed, sizeof(plain), out, &err),
-                     SR_CORRUPT);
+    assert_int_equal(
+        sr_aead_decrypt(sealer, 2, 7, aad, sizeof(aad), sealed, sizeof(plain), out, &err),
+        SR_CORRUPT);
+    assert_int_equal(
+        sr_aead_decrypt(sealer, 1, 8, aad, sizeof(aad), sealed, sizeof(plain), out, &err),
+        SR_CORRUPT);
     assert_int_equal(
         sr_aead_decrypt(sealer, 1, 7, aad, sizeof(aad) - 1, sealed, sizeof(plain), out, &err),
         SR_CORRUPT);
-    assert_int_equal(sr_aead_decrypt(other, 1, 7, aad, sizeof(aad), sealed, sizeof(plain), out, &err),
-                     SR_CORRUPT);
+    assert_int_equal(
+        sr_aead_decrypt(other, 1, 7, aad, sizeof(aad), sealed, sizeof(plain), out, &err),
+        SR_CORRUPT);
     /* The context is as good as new after failures. */
-    assert_int_equal(sr_aead_decrypt(sealer, 1, 7, aad, sizeof(aad), sealed, sizeof(plain), out, &err),
-                     0);
+    assert_int_equal(
+        sr_aead_decrypt(sealer, 1, 7, aad, sizeof(aad), sealed, sizeof(plain), out, &err), 0);
     assert_memory_equal(out, plain, sizeof(plain));
     sr_aead_free(sealer);
     sr_aead_free(other);

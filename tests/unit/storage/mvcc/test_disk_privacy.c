@@ -105,10 +105,10 @@ static void encrypt_in_a_copy(struct sr_aead *log, struct nonces *ret)
         uint8_t out[SR_RAFTLOG_SECTOR];
         uint8_t tag[SR_AEAD_TAG_BYTES];
         struct sr_bytes plain = {zeros, 1};
-        bool ok = sr_raftlog_frame_encrypt(log, (struct sr_raftlog_frame_pos){0}, &frame, plain, out, tag,
-                                        &err) == SR_OK &&
-                  sr_value_encrypt(&fixture.store->lmdb, NULL, SR_DOMAIN_META, plain, plain,
-                                       &value, &err) == SR_OK;
+        bool ok = sr_raftlog_frame_encrypt(log, (struct sr_raftlog_frame_pos){0}, &frame, plain,
+                                           out, tag, &err) == SR_OK &&
+                  sr_value_encrypt(&fixture.store->lmdb, NULL, SR_DOMAIN_META, plain, plain, &value,
+                                   &err) == SR_OK;
         *ret = (struct nonces){frame.counter, ok ? sr_get_u64(value.data + 4) : 0};
         _exit(ok ? 0 : 1);
     }

@@ -241,7 +241,8 @@ static void a_removed_link_is_found(void **state)
     fixture_flush(&fixture);
     fixture_ok(sr_store_drain_index_buffer(fixture.store, &err), &err);
     fixture_ok(scrub_by_pages(), &err);
-    (void)sr_name_encrypt_links(lmdb->codec, (struct sr_bytes){key, sizeof(key)}, &links, row.bytes);
+    (void)sr_name_encrypt_links(lmdb->codec, (struct sr_bytes){key, sizeof(key)}, &links,
+                                row.bytes);
     memcpy(row.bytes, links.data, SR_LINK_BYTES);
     sr_buf_close(&links);
     row.encrypted_name_size = SR_LINK_BYTES;

@@ -275,9 +275,11 @@ static void refuses_what_is_not_its_own(void **state)
     assert_int_equal(try_open(&options), SR_REJECTED);
     /* The right names, but another keyring. */
     fixture_path(&fixture, "keyring2", path);
-    fixture_ok(sr_keyring_create(path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER, &err), &err);
-    fixture_ok(sr_keyring_open(path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER, &other, &err),
+    fixture_ok(sr_keyring_create(path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER, &err),
                &err);
+    fixture_ok(
+        sr_keyring_open(path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER, &other, &err),
+        &err);
     options = fixture.options;
     options.keyring = other;
     assert_int_equal(try_open(&options), SR_KEY);

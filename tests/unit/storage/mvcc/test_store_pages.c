@@ -111,11 +111,11 @@ static void pages_are_exchanged(void **state)
 
     (void)state;
     for (size_t from = 0; from < file_size; from += PAGE) {
-        for (size_t to = fixture_random(&seed) % EVERY * PAGE; to < file_size;
-             to += EVERY * PAGE) {
+        for (size_t to = fixture_random(&seed) % EVERY * PAGE; to < file_size; to += EVERY * PAGE) {
             uint8_t *copy = sr_memdup(file_bytes, file_size);
             memcpy(copy + to, file_bytes + from, PAGE);
-            memcpy(copy + to, file_bytes + to, 8); /* its number, as whoever put it there would see to */
+            memcpy(copy + to, file_bytes + to,
+                   8); /* its number, as whoever put it there would see to */
             write_bytes(copy, file_size);
             found += !check_all();
             sr_free(copy);
@@ -138,8 +138,8 @@ static void names_may_change_while_it_is_open(void **state)
         if (strcmp(target->table, "idx") != 0) {
             continue;
         }
-        while ((at = memmem(at, file_size - (size_t)(at - file_bytes), target->bytes, target->size)) !=
-               NULL) {
+        while ((at = memmem(at, file_size - (size_t)(at - file_bytes), target->bytes,
+                            target->size)) != NULL) {
             for (size_t back = 1; back <= NAME + NAME_SIZE;
                  back += 1 + fixture_random(&seed) % 25) {
                 size_t offset = (size_t)(at - file_bytes) - back;

@@ -68,7 +68,8 @@ static void a_segment_of_a_later_version(void **state)
         SR_OK);
     header.preamble[COMPATIBLE_AT] = 0x02;
     assert_int_equal(sr_raftlog_segment_header_encrypt(&header, sealer, sector, &err), SR_OK);
-    assert_int_equal(sr_raftlog_segment_header_decrypt(&who, sector, &found, &decryptor, &err), SR_OK);
+    assert_int_equal(sr_raftlog_segment_header_decrypt(&who, sector, &found, &decryptor, &err),
+                     SR_OK);
     assert_int_equal(found.number, 7);
     assert_int_equal(found.next_index, 9);
     assert_int_equal(found.preamble[COMPATIBLE_AT], 0x02);

@@ -285,7 +285,7 @@ static void all_nodes_at_one_point_make_the_same_snapshot(void **state)
     for (uint64_t seed = 1; seed < 5; seed++) {
         fill(calm, seed, 160);
         fill(&busy, seed, 160);
-        fixture_flush(calm);   /* whose compaction has its work before it */
+        fixture_flush(calm);              /* whose compaction has its work before it */
         fixture_finish_compaction(&busy); /* whose is done */
         struct stream *a = stream_of(calm);
         struct stream *b = stream_of(&busy);

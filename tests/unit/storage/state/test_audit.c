@@ -191,7 +191,8 @@ static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t n
 {
     struct sr_buf mark = {0};
     struct sr_err err = {0};
-    fixture_ok(sr_audit_sign_prune_record(fixture->store, now_ms, 1000, UINT64_MAX, &mark, &err), &err);
+    fixture_ok(sr_audit_sign_prune_record(fixture->store, now_ms, 1000, UINT64_MAX, &mark, &err),
+               &err);
     applied(fixture, pruning(&mark, member_id));
     return sr_store_audit_span(fixture->store).base.number;
 }
@@ -240,7 +241,8 @@ static void pruning_takes_two_clocks_and_our_key(void **state)
 static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 {
     struct sr_buf mark = {0};
-    assert_int_equal(sr_audit_sign_prune_record(fixture->store, 999999, 1000, last, &mark, NULL), SR_OK);
+    assert_int_equal(sr_audit_sign_prune_record(fixture->store, 999999, 1000, last, &mark, NULL),
+                     SR_OK);
     Strongroom__Command *command = pruning(&mark, 1);
     command->audit->change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     command->audit->move->newest_ms = last;

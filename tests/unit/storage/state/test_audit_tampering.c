@@ -253,8 +253,8 @@ static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind k
     for (size_t i = 0; i < BLOCKS; i++) {
         struct sr_buf sealed = {0};
         sr_put_u64(keys[i], blocks[i].end.number);
-        fixture_ok(sr_value_encrypt(lmdb, writing, SR_DOMAIN_AUDIT,
-                                        (struct sr_bytes){keys[i], 8}, rows[i], &sealed, err),
+        fixture_ok(sr_value_encrypt(lmdb, writing, SR_DOMAIN_AUDIT, (struct sr_bytes){keys[i], 8},
+                                    rows[i], &sealed, err),
                    err);
         rows[i] = copy_of(sealed.data, sealed.size);
         sr_buf_close(&sealed);

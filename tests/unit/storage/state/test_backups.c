@@ -77,8 +77,10 @@ static void after_a_removal_there_is_another_secret(void **state)
     assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
     assert_memory_equal(record->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     assert_int_equal(record->n_retired_keys, 1);
-    assert_memory_equal(record->retired_keys[0]->public_key.data, before->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->retired_keys[0]->wrapping_key_id.data, before->wrapping_key_id, SR_KEY_ID_BYTES);
+    assert_memory_equal(record->retired_keys[0]->public_key.data, before->public_key,
+                        SR_SIGNING_BYTES);
+    assert_memory_equal(record->retired_keys[0]->wrapping_key_id.data, before->wrapping_key_id,
+                        SR_KEY_ID_BYTES);
     assert_true(sr_backup_is_own_signer(record, before->public_key));
     assert_true(sr_backup_is_own_signer(record, secret->public_key));
     assert_false(sr_backup_is_own_signer(record, before->wrapping_key));
@@ -383,7 +385,8 @@ static void drills_are_noted(void **state)
     ship(fixture, "a", 2, 1);
     apply_fails(fixture, restore_tested("a", 3, 1, ""), SR_API_BACKUP_NOT_FOUND);
     apply_fails(fixture, restore_tested("b", 1, 1, ""), SR_API_BACKUP_NOT_FOUND);
-    apply_fails(fixture, restore_tested("a", 1, 9, ""), SR_API_BACKUP_NOT_FOUND); /* another archive */
+    apply_fails(fixture, restore_tested("a", 1, 9, ""),
+                SR_API_BACKUP_NOT_FOUND); /* another archive */
     applied(fixture, restore_tested("a", 1, 1, ""));
     applied(fixture, restore_tested("a", 2, 2, "the state hash differs"));
     assert_catalog(fixture, "epoch 7: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"

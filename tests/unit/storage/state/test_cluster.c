@@ -253,8 +253,7 @@ static uint64_t recorded_incarnation(struct fixture *fixture, uint64_t id)
     return found;
 }
 
-static Strongroom__MemberInfo *with_incarnation(Strongroom__MemberInfo *of,
-                                                  uint64_t incarnation)
+static Strongroom__MemberInfo *with_incarnation(Strongroom__MemberInfo *of, uint64_t incarnation)
 {
     of->incarnation = incarnation;
     return of;
@@ -363,7 +362,8 @@ static void alarms_are_raised_and_cleared(void **state)
     assert_int_equal(alarms_answered()->n_alarms, 1);
     applied(fixture, raise_alarm(1, NO_SPACE));
     applied(fixture, raise_alarm(2, NO_SPACE));
-    assert_membership(fixture, "epoch 4: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2; alarms 1:1@4 2:1@5 2:2@2");
+    assert_membership(fixture,
+                      "epoch 4: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2; alarms 1:1@4 2:1@5 2:2@2");
     applied(fixture, clear_alarm(2, CORRUPT));
     assert_int_equal(alarms_answered()->n_alarms, 1);
     applied(fixture, clear_alarm(2, CORRUPT));
@@ -440,7 +440,7 @@ static void the_accused_member_knows(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__MemberInfo *two[2] = {member(FIXTURE_MEMBER, "a", true, 2),
-                                        member(0xa2, "b", true, 2)};
+                                      member(0xa2, "b", true, 2)};
     applied(fixture, init_members(2, two));
     applied(fixture, raise_alarm(FIXTURE_MEMBER, CORRUPT));
     assert_int_equal(sr_store_alarms(fixture->store), SR_ALARM_CORRUPT | SR_ALARM_CORRUPT_HERE);
@@ -487,7 +487,8 @@ static void a_check_covers_the_system_records(void **state)
     applied(fixture, init_voters(3));
     for (size_t i = 0; i < 3; i++) {
         struct sr_system_record **record = &fixture->store->system_records[SR_SYSTEM_USERS];
-        *record = i == 2 ? sr_system_record_new(sr_bytes_of(""), NULL) : NULL; /* not through a command */
+        *record =
+            i == 2 ? sr_system_record_new(sr_bytes_of(""), NULL) : NULL; /* not through a command */
         applied(fixture, consistency_check());
         sr_store_last_check(fixture->store, &checks[i]);
     }

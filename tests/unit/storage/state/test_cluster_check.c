@@ -168,9 +168,9 @@ static int import(struct fixture *fixture)
     struct sr_err err = {0};
     size_t size = strongroom__membership__get_packed_size(&record);
     strongroom__membership__pack(&record, sr_buf_extend(&packed, size));
-    int status =
-        sr_system_record_import(fixture->store, SR_SYSTEM_MEMBERSHIP, (struct sr_bytes){packed.data, packed.size},
-                       (struct sr_bytes){0}, &err);
+    int status = sr_system_record_import(fixture->store, SR_SYSTEM_MEMBERSHIP,
+                                         (struct sr_bytes){packed.data, packed.size},
+                                         (struct sr_bytes){0}, &err);
     sr_buf_close(&packed);
     return status;
 }

@@ -148,7 +148,8 @@ static void test_a_sorted_read_survives_a_request_between_its_slices(void **stat
         }
         fixture_ok(status, &err);
         sr_range_pack(range, &body);
-        Etcdserverpb__RangeResponse *got = unpack_response(&body, &etcdserverpb__range_response__descriptor);
+        Etcdserverpb__RangeResponse *got =
+            unpack_response(&body, &etcdserverpb__range_response__descriptor);
         assert_int_equal(got->n_kvs, 1);
         assert_true(revision > 0 || got->count == 1);
         sr_buf_close(&body);

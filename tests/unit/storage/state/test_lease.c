@@ -345,7 +345,8 @@ static void take_step(struct fixture *fixture, struct model *model, uint64_t *se
             applied(fixture, under_lease(put_text(name_of(key), "v"), lease));
             model->lease_of[key] = lease;
         } else {
-            apply_fails(fixture, under_lease(put_text(name_of(key), "v"), lease), SR_API_LEASE_NOT_FOUND);
+            apply_fails(fixture, under_lease(put_text(name_of(key), "v"), lease),
+                        SR_API_LEASE_NOT_FOUND);
         }
         break;
     }

@@ -68,8 +68,10 @@ static void a_full_index_stays_accurate_relative_to_age(void **state)
         int64_t found = sr_revision_at_time(fixture->store, (uint64_t)revision * MINUTE_MS);
         assert_in_range(revision - found, 0, (last - revision) / 50);
     }
-    struct sr_system_record *part = sr_system_record_published(fixture->store, SR_SYSTEM_REVISION_TIMES);
-    struct sr_system_record *copy = sr_system_record_new((struct sr_bytes){part->packed, part->size}, NULL);
+    struct sr_system_record *part =
+        sr_system_record_published(fixture->store, SR_SYSTEM_REVISION_TIMES);
+    struct sr_system_record *copy =
+        sr_system_record_new((struct sr_bytes){part->packed, part->size}, NULL);
     assert_int_equal(sr_revision_times_check(fixture->store, copy, NULL), SR_OK);
     copy->packed[copy->size - 2] = 0; /* the last revision no longer ascends */
     assert_int_equal(sr_revision_times_check(fixture->store, copy, NULL), SR_CORRUPT);

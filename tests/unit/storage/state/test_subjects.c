@@ -167,7 +167,8 @@ static void test_a_read_sees_all_of_a_subject_or_nothing(void **state)
         while (sr_range_step(ranges[i], views[i], 10, &error, &err) == SR_AGAIN) {
         }
         sr_range_pack(ranges[i], &body);
-        Etcdserverpb__RangeResponse *got = unpack_response(&body, &etcdserverpb__range_response__descriptor);
+        Etcdserverpb__RangeResponse *got =
+            unpack_response(&body, &etcdserverpb__range_response__descriptor);
         assert_int_equal(got->n_kvs, i == 0 ? 3 : 1);
         assert_int_equal(got->count, got->n_kvs);
         sr_buf_close(&body);

@@ -307,7 +307,8 @@ static void revisions_of_ranges_inside(void **state)
     Etcdserverpb__RangeRequest *negative = range_request("k", "");
     negative->revision = -1;
     assert_int_equal(applied(fixture, txn(then(txn_request(), op_range(negative)))), 4);
-    assert_string_equal(pair_text(txn_response()->responses[0]->response_range->kvs[0]), "k=3 2/4/3");
+    assert_string_equal(pair_text(txn_response()->responses[0]->response_range->kvs[0]),
+                        "k=3 2/4/3");
     applied(fixture, compact(3));
     apply_fails(fixture, txn(then(txn_request(), op_range(old))), SR_API_COMPACTED);
     apply_fails(fixture, txn(then(txn_request(), op_range(negative))), SR_API_COMPACTED);

@@ -356,7 +356,8 @@ static void wrong_passwords_lock_a_user_out(void **state)
     applied(fixture, as("root", unlock_user("anna")));
     assert_false(sr_access_has_failed(access_of(fixture), "anna"));
     applied(fixture, at(15000, fail_login("anna")));
-    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
+    applied(fixture,
+            log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
     assert_false(sr_access_has_failed(access_of(fixture), "anna"));
 }
 
@@ -370,7 +371,8 @@ static void all_of_it_survives_a_restart(void **state)
     int64_t revision = 0;
     uint64_t index = 0;
     configure(fixture);
-    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
+    applied(fixture,
+            log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
     sr_store_state_hash(fixture->store, before, &revision, &index);
     fixture_flush(fixture);
     fixture_reopen(fixture);
@@ -401,13 +403,16 @@ static void backups_have_users_but_no_sessions(void **state)
     uint64_t token = UINT64_C(0x1122334455667788);
     struct sr_bytes hash = {(const uint8_t *)&token, sizeof(token)};
     configure(fixture);
-    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, token));
+    applied(fixture,
+            log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, token));
     fixture_flush(fixture);
     fixture_ok(sr_snapshot_reader_open(fixture->store, &reader, &err), &err);
     assert_true(first_chunk_has(reader, hash));
-    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err), &err);
+    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err),
+               &err);
     assert_false(first_chunk_has(reader, hash));
-    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err), &err);
+    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err),
+               &err);
     assert_true(first_chunk_has(reader, sr_bytes_of("anna")));
 }
 

@@ -338,7 +338,8 @@ static void test_refusals(void **state)
     (void)state;
     REFUSED(SR_INVALID, "s3://BUCKET/PREFIX", .url = "ftp://x/y");
     REFUSED(SR_INVALID, "absolute", .url = "file://x/y");
-    REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp", .object_lock_mode = SR_TARGET_LOCK_COMPLIANCE);
+    REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp",
+            .object_lock_mode = SR_TARGET_LOCK_COMPLIANCE);
     REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp", .endpoint = "https://x");
     REFUSED(SR_INVALID, "name of a bucket", .url = "s3:///a");
     REFUSED(SR_INVALID, "name of a bucket", .url = "s3://../a");
