@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/admin/renewal.h"
+#include "node/admin/port_tls.h"
 #include "node/cluster/bootstrap_port.h"
 #include "node/cluster/bootstrap_rules.h"
 #include "node/cluster/initial_members.h"

@@ -9,7 +9,7 @@
 #include <sys/timex.h>
 
 #include "base/log.h"
-#include "node/admin/renewal.h"
+#include "node/admin/port_tls.h"
 #include "node/peer/bulk.h"
 
 #define OFFSET_MS_MAX 1000 /* etcd warns from here on, too */

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "node/datadir/suspect.h"
+#include "node/datadir/needs_check.h"
 
 static const char *volatile data_dir; /* for the handlers of crashes; NULL while none is in use */
 

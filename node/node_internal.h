@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 
 #include "node/admin/admin.h"
-#include "node/admin/renewal.h"
+#include "node/admin/port_tls.h"
 #include "node/api/api.h"
 #include "node/backup/backups.h"
 #include "node/cluster/controller_loop.h"
@@ -19,7 +19,7 @@
 #include "node/datadir/clock_guard.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/scrubber.h"
-#include "node/keys/rotation.h"
+#include "node/encryption/rotation.h"
 #include "node/node.h"
 #include "node/restart_check.h"
 #include "node/snapshot/snapshots.h"
@@ -82,7 +82,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins);
 /* Let the services use the configuration as it is now. @fresh is memory that outlives them. */
 void sr_node_configure_services(struct sr_node *node, struct sr_api_env *fresh);
 
-/* ---- attend.c ---- */
+/* ---- main_loop.c ---- */
 
 /* Do what is asked of the main thread, until the node is to stop. */
 void sr_node_main_loop(struct sr_node *node);
@@ -90,7 +90,7 @@ void sr_node_main_loop(struct sr_node *node);
  * certificate from being revoked. Blocks; any thread but a loop. */
 void sr_node_audit(struct sr_node *node, const char *operation, const char *text);
 
-/* ---- trust.c ---- */
+/* ---- tls.c ---- */
 
 /* Make node->certificates. Errors as of sr_tls_bundle_load. */
 int sr_node_open_tls(struct sr_node *node, struct sr_err *err);

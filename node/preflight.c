@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/secret.h"
-#include "node/admin/renewal.h"
+#include "node/admin/port_tls.h"
 #include "node/bootstrap.h"
 #include "node/cluster/join.h"
 #include "node/cluster/rejoin.h"
@@ -20,7 +20,7 @@
 #include "node/net/address.h"
 #include "node/preflight.h"
 #include "node/storage.h"
-#include "storage/keys/archive_key.h"
+#include "storage/encryption/archive_key.h"
 #include "storage/target/credentials.h"
 
 /* Log a finding, and keep it in @first unless that has one. */

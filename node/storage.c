@@ -9,14 +9,14 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/consensus/core/log_begin.h"
+#include "node/consensus/core/log_start.h"
 #include "node/datadir/install.h"
+#include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
-#include "node/datadir/suspect.h"
 #include "proto/budgets.h"
 #include "proto/level.h"
-#include "storage/state/backups.h"
-#include "storage/state/cluster.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/cluster/cluster.h"
 
 /* A node with a lower feature level than the cluster acts at would fail at the next change. */
 static int check_feature_level(const struct sr_config *config, struct sr_store *store,

@@ -15,7 +15,7 @@
 
 #include "base/log.h"
 #include "base/thread.h"
-#include "node/net/pulse.h"
+#include "node/net/loop_heartbeat.h"
 
 #define PAUSE_US_MAX 5000000u
 #define STOP_MS      60000ull /* TimeoutStopSec of the unit */

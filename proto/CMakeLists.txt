@@ -1,8 +1,8 @@
 # protoc-c compiles the .proto files; generated code is not held to our warnings.
 find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
-set(protos kv rpc watch lease leasepb authpb auth lock election cluster offsite archive audit users command
-    keys node peer health strongroom)
+set(protos kv rpc watch lease leasepb authpb auth lock election cluster backup archive audit users command
+    encryption node peer health strongroom)
 list(APPEND protos subjects erasure)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})

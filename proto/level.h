@@ -6,10 +6,10 @@
  *
  *   1  put, delete, transaction, compaction
  *   2  the cluster record: members, alarms, replica check (proto/cluster.proto)
- *   3  the backup catalogue and the archive secret (proto/offsite.proto)
+ *   3  the backup catalogue and the archive secret (proto/backup.proto)
  *   4  what members and backups need when one of them forgets, lies or is replaced
  *   5  leases, users and roles; times of full backups as a restore sees them
- *   6  versions are stored in a shorter form (storage/mvcc/record.h)
+ *   6  versions are stored in a shorter form (storage/mvcc/lmdb/record.h)
  *   7  the audit log, changes of the archive secret on request, subjects that can be erased
  */
 #ifndef SR_PROTO_LEVEL_H

@@ -90,7 +90,7 @@
  * quarters of them, so that it cannot keep all others out. */
 #define SR_CONNECTIONS_MAX 10000
 /* Further connections, which have not shown a certificate yet. Beyond, silent and old ones are
- * closed (node/net/guests.h). */
+ * closed (node/net/handshakes.h). */
 #define SR_PENDING_HANDSHAKES_MAX 256
 /* Descriptors that clients never get: 256 for connections without a certificate yet, 192 for the
  * peer port, 80 for the admin port, and the rest for the log, the state, snapshots, targets and

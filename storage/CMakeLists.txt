@@ -1,6 +1,7 @@
 # Bytes at rest, here or elsewhere. What is here opens, reads, writes and closes synchronously; it
 # knows nothing of libuv or raft. Each folder stands on those above it.
-add_subdirectory(keys)
+add_subdirectory(encryption)
+add_subdirectory(erasure)
 add_subdirectory(raftlog)
 add_subdirectory(audit)
 add_subdirectory(mvcc)

@@ -1,17 +1,17 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
-    audit.c audit_actions.c audit_log.c audit_search.c
-    auth.c certificate.c check.c completion.c debug.c debug_sources.c debug_stacks.c
-    dev.c dev_node.c drill.c erase.c erase_print.c export.c help.c import.c import_records.c
-    evidence.c evidence_access.c evidence_answer.c evidence_audit.c evidence_keys.c evidence_print.c
-    evidence_resilience.c
-    check_disk.c init.c init_files.c record_policy.c dev_users.c
-    input.c invocation.c job.c supervisor.c keygen.c keys.c lease.c leave.c live_etcd.c loader.c lock.c manual.c
-    member.c members.c newfile.c node_settings.c options.c output.c pki.c profile.c progress.c rebuild.c records.c
-    recover.c remote.c remote_call.c restore.c restore_options.c restore_print.c role.c rotation.c settings.c
-    everyone.c reload.c revocation.c seal.c unseal.c
-    snapshot.c snapshot_print.c source.c status.c strongroom.c text.c txn.c user.c verify.c wait.c
-    watch.c proxy.c proxy_listener.c proxy_server.c dev_proxy.c)
+    audit/audit.c audit/audit_actions.c audit/audit_log.c audit/audit_search.c
+    auth/auth.c encryption/certificate.c maintenance/check.c completion.c maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c
+    maintenance/dev.c maintenance/dev_node.c backup/restore_test.c erasure/erase.c erasure/erase_print.c kv/export.c help.c cluster/import_etcd.c kv/import_records.c
+    audit/report.c audit/report_access.c audit/report_section.c audit/report_audit.c audit/report_encryption.c audit/report_print.c
+    audit/report_resilience.c
+    maintenance/check_disk.c cluster/init.c cluster/init_files.c cluster/record_policy.c maintenance/dev_users.c
+    input.c command.c lock/child.c lock/supervisor.c encryption/keygen.c kv/kv.c lease/lease.c cluster/drain.c cluster/live_etcd.c kv/loader.c lock/lock.c manual.c
+    cluster/member.c rpc/members.c newfile.c rpc/node_settings.c options.c output.c encryption/cert.c profile.c progress.c maintenance/rebuild.c kv/records.c
+    cluster/recover.c rpc/remote.c rpc/remote_call.c backup/restore.c backup/restore_options.c backup/restore_print.c auth/role.c encryption/rotation.c settings.c
+    rpc/broadcast.c cluster/reload.c encryption/revocation.c cluster/seal.c maintenance/unseal.c
+    backup/backup.c backup/print.c backup/source.c cluster/status.c main.c text.c kv/txn.c auth/user.c backup/verify.c cluster/wait.c
+    watch/watch.c proxy/proxy.c proxy/listener.c proxy/server.c maintenance/dev_proxy.c)
 target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl

@@ -7,8 +7,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "client/cli/command.h"
 #include "client/cli/help.h"
-#include "client/cli/invocation.h"
 #include "client/cli/options.h"
 
 #define WORD_BYTES 128

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "client/cli/command.h"
 #include "client/cli/help.h"
-#include "client/cli/invocation.h"
 
 static void print_help(void)
 {

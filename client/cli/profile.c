@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "client/cli/invocation.h"
-#include "client/cli/node_settings.h"
+#include "client/cli/command.h"
+#include "client/cli/rpc/node_settings.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define FILE_HINT       "mend the file, or name another one in STRONGROOM_PROFILES"

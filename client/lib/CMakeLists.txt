@@ -1,9 +1,9 @@
 # libstrongroom. Its files, and what they need of base/ and proto/, are linked into one object in which
 # only strongroom_* is global. So also the static library clashes with no name of the user's.
 add_library(strongroom_parts OBJECT
-    address.c cache.c call.c call_public.c client.c cluster.c config.c connection.c connection_receive.c
-    credentials.c endpoint.c fatal.c keeper.c kv.c lease.c lock.c login.c lookup.c loop.c operation.c pool.c
-    probe.c range.c raw.c records.c replacement.c request_id.c result.c retry.c routing.c stream.c transport.c txn.c watch.c)
+    net/address.c api/cache.c call.c call_public.c client.c api/cluster.c config.c connection.c connection_receive.c
+    net/credentials.c endpoint.c fatal.c keepalive.c api/kv.c api/lease.c api/lock.c login.c net/lookup.c loop.c api/operation.c net/pool.c
+    probe.c api/range.c api/raw.c api/records.c replacement.c request_id.c result.c retry.c routing.c api/stream.c net/transport.c api/txn.c api/watch.c)
 set(needed PkgConfig::libnghttp2 PkgConfig::openssl PkgConfig::libprotobuf-c)
 target_link_libraries(strongroom_parts PUBLIC sr_proto ${needed})
 add_custom_command(OUTPUT whole.o

@@ -11,7 +11,7 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "client/lib/keeper.h"
+#include "client/lib/keepalive.h"
 #include "client/lib/loop.h"
 #include "client/lib/result.h"
 #include "client/lib/routing.h"

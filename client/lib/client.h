@@ -16,8 +16,8 @@
 #include <pthread.h>
 
 #include "client/lib/call.h"
-#include "client/lib/credentials.h"
 #include "client/lib/login.h"
+#include "client/lib/net/credentials.h"
 
 #define CLIENT_ENDPOINTS_MAX 48 /* those of the config, and those that members advertise */
 

@@ -9,9 +9,9 @@
 #define SR_CLIENT_LIB_ENDPOINT_H
 
 #include "client/lib/client.h"
-#include "client/lib/lookup.h"
-#include "client/lib/pool.h"
-#include "client/lib/transport.h"
+#include "client/lib/net/lookup.h"
+#include "client/lib/net/pool.h"
+#include "client/lib/net/transport.h"
 
 enum endpoint_state {
     ENDPOINT_IDLE,

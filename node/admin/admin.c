@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the page for a path and answers with it. One thread serves all requests (visitors.c). Pages
+ * Finds the page for a path and answers with it. One thread serves all requests (listener.c). Pages
  * are made from atomics and short copies, so that none waits for a busy node.
  */
 #include "node/admin/admin.h"
@@ -18,10 +18,10 @@
 #include "node/admin/health.h"
 #include "node/admin/history.h"
 #include "node/admin/home_page.h"
+#include "node/admin/listener.h"
 #include "node/admin/members_page.h"
 #include "node/admin/members_view.h"
 #include "node/admin/metrics_page.h"
-#include "node/admin/visitors.h"
 
 #define CONNECTION_TIMEOUT_S 10
 #define CONNECTION_BYTES_MAX (32 * 1024)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The admin port serves health and metrics over HTTP, for people, probes and Prometheus. It has its
- * own listener and thread (visitors.h), so that it answers even when the client port is busy.
+ * own listener and thread (listener.h), so that it answers even when the client port is busy.
  */
 #ifndef SR_NODE_ADMIN_ADMIN_H
 #define SR_NODE_ADMIN_ADMIN_H
@@ -9,14 +9,14 @@
 #include "node/backup/scheduler.h"
 #include "node/cluster/overview.h"
 #include "node/consensus/consensus.h"
-#include "node/keys/key_list.h"
+#include "node/encryption/key_list.h"
 #include "node/net/certificates.h"
 #include "node/net/tls.h"
 #include "node/rpc/rpc.h"
 #include "node/snapshot/receiver.h"
 #include "node/snapshot/sender.h"
 #include "storage/mvcc/store.h"
-#include "storage/state/feed.h"
+#include "storage/state/watch/events.h"
 
 struct sr_admin;
 

@@ -6,7 +6,7 @@
 
 #include "node/admin/backup_page.h"
 #include "node/admin/exposition.h"
-#include "storage/state/backups.h"
+#include "storage/state/backup/backups.h"
 
 static const struct sr_backup_job_metrics *job_of(const struct sr_backup_target *target,
                                                   enum sr_archive_kind kind)

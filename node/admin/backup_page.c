@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "node/admin/backup_page.h"
-#include "storage/state/backups.h"
+#include "storage/state/backup/backups.h"
 
 bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_page *ret)
 {

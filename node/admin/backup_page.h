@@ -8,7 +8,7 @@
 
 #include "base/json.h"
 #include "node/admin/members_page.h"
-#include "proto/offsite.pb-c.h"
+#include "proto/backup.pb-c.h"
 
 /* What both pages need, read once. */
 struct sr_backup_page {

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "node/cluster/member_health.h"
 #include "proto/rpc.pb-c.h"
-#include "storage/state/cluster.h"
+#include "storage/state/cluster/cluster.h"
 
 void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_members *ret)
 {

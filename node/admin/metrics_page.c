@@ -17,7 +17,7 @@
 #include "node/admin/exposition.h"
 #include "node/admin/members_page.h"
 #include "proto/limits.h"
-#include "storage/mvcc/leases.h"
+#include "storage/mvcc/lease/leases.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
 

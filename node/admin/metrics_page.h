@@ -19,7 +19,7 @@ const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_option
 /* The metrics about the process: CPU time, memory and file descriptors. */
 void sr_process_metrics(struct sr_buf *page);
 
-/* key_metrics.c */
+/* encryption_metrics.c */
 void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 
 #endif

@@ -7,19 +7,19 @@
 #ifndef SR_NODE_API_API_H
 #define SR_NODE_API_API_H
 
-#include "node/api/passwords.h"
+#include "node/api/auth/passwords.h"
 #include "node/backup/scheduler.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/probe.h"
 #include "node/config/merge.h"
 #include "node/consensus/consensus.h"
 #include "node/consensus/core/progress.h"
-#include "node/keys/key_list.h"
+#include "node/encryption/key_list.h"
 #include "node/rpc/rpc.h"
 #include "proto/audit.pb-c.h"
 #include "proto/users.pb-c.h"
 #include "storage/mvcc/store.h"
-#include "storage/state/feed.h"
+#include "storage/state/watch/events.h"
 
 struct sr_defragment_queue;
 struct sr_api;
@@ -78,7 +78,7 @@ struct sr_api_env {
     void *arg;
 };
 
-/* @mailbox is that of the client loop, and @origin its number (node/consensus/answer.h). Answers
+/* @mailbox is that of the client loop, and @origin its number (node/consensus/result.h). Answers
  * come there. The service also posts to it itself, to go on with a long read in a later turn. */
 struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin,
                           struct sr_mailbox *mailbox);

@@ -1,6 +1,6 @@
 # When, and what may go: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES readable.c retention.c revision_times.c schedule.c
+    SOURCES erasure/readable.c retention.c revision_times.c schedule.c
     LINK sr_config)
 # What the admin port says of backups, without making any.
 strongroom_library(sr_backup_metrics
@@ -8,12 +8,12 @@ strongroom_library(sr_backup_metrics
     LINK sr_base)
 # Claims and the record are changed through a table of functions: no consensus in here.
 strongroom_library(sr_backup_jobs
-    SOURCES audit_mover.c backup.c job.c job_complete.c job_due.c job_run.c place.c presence.c
-        prune.c prune_remove.c scheduler.c settle.c subject_keys.c subject_keys_sweep.c
+    SOURCES audit_mover.c backup.c job.c job_complete.c job_due.c job_run.c prefix.c existence_check.c
+        prune.c prune_remove.c scheduler.c prefix_select.c erasure/subject_keys.c erasure/subject_keys_sweep.c
     LINK sr_backup_policy sr_backup_metrics sr_restore)
 # What was shipped is restored, and compared.
 strongroom_library(sr_restore_tests
-    SOURCES restore_test_results.c restore_test_run.c restore_tests.c
+    SOURCES restore_test/restore_test_results.c restore_test/restore_test_run.c restore_test/restore_tests.c
     LINK sr_backup_metrics sr_restore sr_config)
 # Both, for the daemon.
 strongroom_library(sr_backups

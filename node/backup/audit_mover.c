@@ -9,11 +9,11 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "storage/audit/proof.h"
+#include "storage/audit/checkpoint.h"
 #include "storage/backup/audit_segment.h"
-#include "storage/backup/subject_keys.h"
-#include "storage/mvcc/audit_table.h"
-#include "storage/state/audit.h"
+#include "storage/backup/restore/subject_keys.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/audit/audit.h"
 
 #define DAY_MS UINT64_C(86400000)
 #define MS_NS  UINT64_C(1000000)

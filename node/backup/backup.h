@@ -10,7 +10,7 @@
 #define SR_NODE_BACKUP_BACKUP_H
 
 #include "node/backup/context.h"
-#include "node/backup/subject_keys.h"
+#include "node/backup/erasure/subject_keys.h"
 #include "storage/backup/manifest.h"
 
 struct sr_backup {

@@ -9,9 +9,9 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "node/backup/restore_tests.h"
+#include "node/backup/restore_test/restore_tests.h"
 #include "proto/level.h"
-#include "storage/state/cluster.h"
+#include "storage/state/cluster/cluster.h"
 
 #define CHANGE_TIMEOUT_MS 5000
 /* While the node stops, claims are given back only if that works at once. */

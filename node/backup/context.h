@@ -11,11 +11,11 @@
 
 #include "node/backup/revision_times.h"
 #include "node/backup/schedule.h"
-#include "node/config/offsite.h"
+#include "node/config/backup.h"
 #include "proto/audit.pb-c.h"
 #include "proto/subjects.pb-c.h"
-#include "storage/keys/archive_key.h"
-#include "storage/state/backups.h"
+#include "storage/encryption/archive_key.h"
+#include "storage/state/backup/backups.h"
 
 enum sr_backup_rank {
     SR_RANK_NONE,     /* a learner, or without a leader: makes no backups */

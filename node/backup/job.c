@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "node/backup/job_internal.h"
-#include "storage/keys/seal.h"
+#include "storage/encryption/aead.h"
 
 /* ---- The target ---- */
 

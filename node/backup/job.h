@@ -28,8 +28,8 @@
 
 #include "node/backup/backup.h"
 #include "node/backup/context.h"
+#include "node/backup/erasure/subject_keys.h"
 #include "node/backup/metrics.h"
-#include "node/backup/subject_keys.h"
 
 struct sr_backup_job {
     const struct sr_backup_context *context;

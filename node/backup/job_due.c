@@ -8,7 +8,7 @@
 #include "node/backup/job.h"
 #include "node/backup/job_internal.h"
 #include "proto/level.h"
-#include "storage/mvcc/audit_table.h"
+#include "storage/mvcc/audit/audit_table.h"
 
 uint64_t job_now_ns(const struct sr_backup_job *job)
 {

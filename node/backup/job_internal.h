@@ -4,10 +4,10 @@
  *
  *   job_due.c       decides whether a backup is due
  *   job.c           decides who makes it
- *   settle.c        decides where the first backup of a chain goes
+ *   prefix_select.c        decides where the first backup of a chain goes
  *   job_run.c       makes the backup
  *   job_complete.c  enters it into the catalogue
- *   presence.c      checks that backups still exist
+ *   existence_check.c      checks that backups still exist
  *   prune.c         decides which old backups go
  *   prune_remove.c  removes them from the target
  */

@@ -19,11 +19,11 @@
 #include "base/checked_clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
-#include "node/backup/place.h"
+#include "node/backup/prefix.h"
 #include "node/backup/prune_internal.h"
 #include "node/backup/retention.h"
 #include "proto/level.h"
-#include "storage/state/audit.h"
+#include "storage/state/audit/audit.h"
 
 #define DAY_MS UINT64_C(86400000)
 

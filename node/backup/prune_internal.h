@@ -6,7 +6,7 @@
 #define SR_NODE_BACKUP_PRUNE_INTERNAL_H
 
 #include "node/backup/job_internal.h"
-#include "node/backup/place.h"
+#include "node/backup/prefix.h"
 #include "node/backup/retention.h"
 
 #define BATCH_MAX 512

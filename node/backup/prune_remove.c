@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
-#include "node/backup/place.h"
+#include "node/backup/prefix.h"
 #include "node/backup/prune_internal.h"
 
 /* Remove an object. Returns whether it is gone. */

@@ -27,7 +27,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "node/config/offsite.h"
+#include "node/config/backup.h"
 
 struct sr_retained {
     uint64_t sequence;

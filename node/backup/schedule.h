@@ -15,7 +15,7 @@
 
 #include <stdbool.h>
 
-#include "node/config/offsite.h"
+#include "node/config/backup.h"
 
 struct sr_schedule {
     uint32_t times_ms[SR_BACKUP_TIMES_MAX]; /* after midnight, ascending */

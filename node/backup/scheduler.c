@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
-#include "storage/snapshot/changes.h"
+#include "storage/snapshot/incremental.h"
 
 #define JOBS_MAX        (2 * SR_BACKUP_TARGETS_MAX)
 #define JOB_TICK_MS     500

@@ -13,10 +13,10 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "node/cluster/backup_secret.h"
+#include "node/cluster/consistency_check.h"
 #include "node/cluster/history.h"
-#include "node/cluster/preference.h"
-#include "node/cluster/replica_check.h"
-#include "node/cluster/sealing.h"
+#include "node/cluster/zone_preference.h"
 #include "proto/level.h"
 #include "proto/rpc.pb-c.h"
 

@@ -5,7 +5,7 @@
  *   bootstrap     the first leader puts the initial members into the cluster record, once all of
  *                 them are known to understand a record
  *   publishing    each node keeps its own zone, client URLs and feature level in the record
- *   sealing       the leader draws the secret that seals and signs backups (sealing.h)
+ *   sealing       the leader draws the secret that seals and signs backups (backup_secret.h)
  *   disk space    each node raises the alarm NOSPACE for itself, and clears it
  *   replica check the leader has all members note their state hash at the same index, and compares.
  *                 It raises the alarm CORRUPT against members that differ from more than half
@@ -19,13 +19,13 @@
 #ifndef SR_NODE_CLUSTER_CONTROLLER_H
 #define SR_NODE_CLUSTER_CONTROLLER_H
 
-#include "node/cluster/replicas.h"
+#include "node/cluster/consistency_compare.h"
 #include "node/cluster/zones.h"
 #include "node/consensus/core/progress.h"
 #include "proto/api_error.h"
+#include "proto/backup.pb-c.h"
 #include "proto/cluster.pb-c.h"
-#include "proto/offsite.pb-c.h"
-#include "storage/state/cluster.h"
+#include "storage/state/cluster/cluster.h"
 
 struct sr_controller_env {
     uint64_t (*now_ms)(void *arg); /* monotonic, above 0 */

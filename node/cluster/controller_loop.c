@@ -9,8 +9,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "node/cluster/audit_policy.h"
-#include "node/cluster/eraser.h"
+#include "node/cluster/audit.h"
+#include "node/cluster/erasure.h"
 #include "proto/level.h"
 
 #define TICK_MS 1000

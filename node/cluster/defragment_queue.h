@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Passes Defragment requests from the client loops to the thread that copies the state
- * (node/keys/defragment.c), and their results back. One defragmentation serves all requests that
- * are pending. Any thread may call these functions; none blocks.
+ * (node/encryption/defragment.c), and their results back. One defragmentation serves all requests
+ * that are pending. Any thread may call these functions; none blocks.
  */
 #ifndef SR_NODE_CLUSTER_DEFRAGMENT_QUEUE_H
 #define SR_NODE_CLUSTER_DEFRAGMENT_QUEUE_H

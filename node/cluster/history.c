@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "proto/level.h"
-#include "storage/state/revision_times.h"
+#include "storage/state/kv/revision_times.h"
 
 static void sample_revision(const struct sr_controller_options *options)
 {

@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "node/cluster/token.h"
+#include "node/cluster/join_token.h"
 #include "proto/member.h"
-#include "storage/state/cluster.h"
+#include "storage/state/cluster/cluster.h"
 
 static bool has_hash(const Strongroom__MemberInfo *slot, const uint8_t hash[SR_TOKEN_HASH_BYTES])
 {

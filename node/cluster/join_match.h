@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "base/err.h"
-#include "node/cluster/token.h"
+#include "node/cluster/join_token.h"
 #include "proto/peer.pb-c.h"
 
 /* Who asks, as far as TLS has proved it. */

@@ -18,7 +18,7 @@
 #include "proto/command.h"
 #include "proto/limits.h"
 #include "proto/member.h"
-#include "storage/state/cluster.h"
+#include "storage/state/cluster/cluster.h"
 
 #define TRIES_MAX        5
 #define POLL_INTERVAL_MS 100

@@ -10,8 +10,8 @@
 #ifndef SR_NODE_CLUSTER_JOIN_SERVER_H
 #define SR_NODE_CLUSTER_JOIN_SERVER_H
 
-#include "node/consensus/answer.h"
 #include "node/consensus/consensus.h"
+#include "node/consensus/result.h"
 #include "node/peer/bulk.h"
 
 struct sr_join_server;

@@ -6,7 +6,7 @@
 #ifndef SR_NODE_CLUSTER_PROBE_H
 #define SR_NODE_CLUSTER_PROBE_H
 
-#include "node/consensus/answer.h"
+#include "node/consensus/result.h"
 #include "node/net/tls.h"
 
 /* How many can run at a time, each on a thread of its own. */

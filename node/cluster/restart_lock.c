@@ -4,7 +4,7 @@
  */
 #include "node/cluster/restart_lock.h"
 
-#include "storage/state/cluster_change.h"
+#include "storage/state/cluster/cluster_command.h"
 
 const Strongroom__MemberInfo *sr_restart_lock_holder(const Strongroom__Membership *membership,
                                                      uint64_t self)

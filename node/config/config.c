@@ -4,7 +4,7 @@
  *
  *   source.c     read the file and note the line of each field
  *   numbers.c    check the ranges of numbers
- *   schema.c     fill struct sr_config; complaint.c says why that failed
+ *   schema.c     fill struct sr_config; parse_error.c says why that failed
  *   numbers.c    set what was not given
  *   config.c     derive the member IDs and the hash of the names
  *   validate.c   check names, addresses and what has to fit together
@@ -21,7 +21,7 @@
 #include "base/check.h"
 #include "node/config/schema.h"
 #include "node/config/validate.h"
-#include "storage/keys/name_cipher.h"
+#include "storage/encryption/name_cipher.h"
 
 /* ---- Ids ---- */
 

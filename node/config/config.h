@@ -12,9 +12,9 @@
 
 #include "base/err.h"
 #include "base/log.h"
-#include "node/config/offsite.h"
+#include "node/config/backup.h"
 #include "proto/limits.h"
-#include "storage/keys/kek.h"
+#include "storage/encryption/master_key.h"
 
 struct sr_config_tls {
     char *certificate;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The numbers of the configuration in one table, each with its range and its default. Those of the
- * section "offsite" are in offsite.c.
+ * section "offsite" are in backup.c.
  */
 #include <errno.h>
 #include <inttypes.h>

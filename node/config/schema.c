@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tables for libcyaml, which say where each YAML field goes in struct sr_config. complaint.c
+ * Tables for libcyaml, which say where each YAML field goes in struct sr_config. parse_error.c
  * explains what does not fit them.
  */
 #include "node/config/schema.h"
@@ -9,7 +9,7 @@
 
 #include "base/alloc.h"
 #include "node/config/schema_internal.h"
-#include "storage/keys/archive_key.h" /* SR_RECOVERY_KEYS_MAX */
+#include "storage/encryption/archive_key.h" /* SR_RECOVERY_KEYS_MAX */
 
 /* The unnamed structs inside struct sr_config. */
 #define KEYS      __typeof__(((struct sr_config *)0)->keys)

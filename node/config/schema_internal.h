@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the tables of schema.c share with complaint.c, which explains their errors.
+ * What the tables of schema.c share with parse_error.c, which explains their errors.
  */
 #ifndef SR_NODE_CONFIG_SCHEMA_INTERNAL_H
 #define SR_NODE_CONFIG_SCHEMA_INTERNAL_H
@@ -24,7 +24,7 @@ struct parse_error {
     size_t trace_count;
 };
 
-/* ---- complaint.c ---- */
+/* ---- parse_error.c ---- */
 
 /* libcyaml's log function. @arg is a struct complaint that began as zeros. */
 __attribute__((format(printf, 3, 0))) void

@@ -1,10 +1,10 @@
 add_subdirectory(core)
 # Answers, and who applies: tests link them without consensus, and stand in for it.
 strongroom_library(sr_applier
-    SOURCES answer.c applier.c
+    SOURCES result.c applier.c
     LINK sr_state)
 strongroom_library(sr_consensus
-    SOURCES consensus.c forget.c hashes.c links.c loop.c record.c unapplied.c env.c writer.c
+    SOURCES consensus.c truncate.c hash_reports.c links.c loop.c membership.c unapplied.c env.c writer.c
     LINK sr_consensus_core sr_peer sr_applier)
 # Its use of consensus is through headers: the daemon brings it.
 strongroom_library(sr_proposer

@@ -13,7 +13,7 @@
 #ifndef SR_NODE_CONSENSUS_APPLIER_H
 #define SR_NODE_CONSENSUS_APPLIER_H
 
-#include "node/consensus/answer.h"
+#include "node/consensus/result.h"
 #include "storage/mvcc/store.h"
 #include "storage/raftlog/raftlog.h"
 

@@ -7,8 +7,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "node/net/pulse.h"
-#include "storage/state/cluster.h"
+#include "node/net/loop_heartbeat.h"
+#include "storage/state/cluster/cluster.h"
 
 static void take_proposals(struct sr_consensus *consensus)
 {

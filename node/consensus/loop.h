@@ -14,7 +14,7 @@
 #include "node/consensus/writer.h"
 #include "node/net/wake.h"
 
-/* A member that this node is linked to; see record.c. */
+/* A member that this node is linked to; see membership.c. */
 struct sr_consensus_link {
     uint64_t id;
     char *name;
@@ -43,7 +43,7 @@ struct sr_consensus_snapshot {
     uint64_t total;
 };
 
-/* Reports of replica checks; see hashes.c. The info mutex guards them. */
+/* Reports of replica checks; see hash_reports.c. The info mutex guards them. */
 struct sr_consensus_hashes {
     struct sr_hash_report reports[SR_MEMBERS_MAX];
     size_t count;
@@ -51,7 +51,7 @@ struct sr_consensus_hashes {
     bool own_pending;
 };
 
-/* See forget.c. What is not atomic belongs to the loop. */
+/* See truncate.c. What is not atomic belongs to the loop. */
 struct sr_consensus_truncation {
     _Atomic uint64_t wanted;
     _Atomic uint64_t done;
@@ -127,7 +127,7 @@ void sr_consensus_links_add_leaving(struct sr_consensus_membership *to,
 void sr_consensus_links_move(struct sr_consensus_membership *membership,
                              const Strongroom__MemberInfo *member, uint64_t from);
 
-/* record.c, on the loop or before it runs: follow the record that the state has applied. */
+/* membership.c, on the loop or before it runs: follow the record that the state has applied. */
 void sr_consensus_membership_init(struct sr_consensus *consensus,
                                   const struct sr_consensus_member *members, size_t count);
 void sr_consensus_membership_sync(struct sr_consensus *consensus);
@@ -149,10 +149,10 @@ void sr_consensus_membership_learn(struct sr_consensus *consensus,
 /* unapplied.c: call sr_consensus_membership_learn for each member in the log beyond the state. */
 void sr_consensus_unapplied_read(struct sr_consensus *consensus);
 
-/* forget.c, on the loop */
+/* truncate.c, on the loop */
 void sr_consensus_truncate_tick(struct sr_consensus *consensus);
 
-/* hashes.c, on the loop */
+/* hash_reports.c, on the loop */
 void sr_consensus_hashes_received(struct sr_consensus *consensus, uint64_t member,
                                   const Strongroom__HashReport *message);
 void sr_consensus_hashes_send(struct sr_consensus *consensus);

@@ -6,12 +6,12 @@
 #ifndef SR_NODE_CONSENSUS_PROPOSER_H
 #define SR_NODE_CONSENSUS_PROPOSER_H
 
-#include "node/consensus/answer.h"
 #include "node/consensus/consensus.h"
+#include "node/consensus/result.h"
 #include "proto/api_error.h"
 #include "proto/audit.pb-c.h"
+#include "proto/backup.pb-c.h"
 #include "proto/cluster.pb-c.h"
-#include "proto/offsite.pb-c.h"
 #include "proto/subjects.pb-c.h"
 
 struct sr_proposer;

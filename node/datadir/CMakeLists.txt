@@ -1,8 +1,8 @@
 # A data directory, and the ways to one.
 strongroom_library(sr_datadir
-    SOURCES alive.c bootstrap_file.c clock_guard.c format.c
-        create.c datadir.c lock.c seal_mark.c unrecorded.c from_survivor.c install.c joined.c place.c scrub_file.c
-        scrubber.c survivor.c suspect.c verify.c
+    SOURCES live_members.c bootstrap_file.c clock_guard.c format.c
+        create.c datadir.c lock.c seal_marker.c audit_spool.c from_recovery_source.c install.c joined.c destination.c scrub_file.c
+        scrubber.c recovery_source.c needs_check.c verify.c
     LINK sr_consensus_core sr_archive sr_config)
 strongroom_library(sr_datadir_from_backup
     SOURCES from_backup.c

@@ -12,9 +12,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "node/consensus/core/log_begin.h"
+#include "node/consensus/core/log_start.h"
 #include "node/datadir/joined.h"
-#include "storage/keys/seal.h"
+#include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
 
 static uint64_t generate_id(void)

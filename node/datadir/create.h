@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Create the data directory of the first member of a new cluster. The caller makes the state in
- * between: from a survivor (from_survivor.h), or from archives (storage/backup).
+ * between: from a survivor (from_recovery_source.h), or from archives (storage/backup).
  *
  *   begin: identity, keyring, directories ──► the caller: state ──► end: log, one rename
  *
@@ -16,11 +16,11 @@
 #include "base/buf.h"
 #include "node/config/config.h"
 #include "node/datadir/datadir.h"
-#include "node/datadir/place.h"
+#include "node/datadir/destination.h"
 #include "proto/cluster.pb-c.h"
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
-#include "storage/state/audit_offline.h"
+#include "storage/state/audit/audit_offline.h"
 
 struct sr_create {
     struct sr_config *config;

@@ -9,12 +9,12 @@
  *   DIR/log/      the Raft log (storage/raftlog/raftlog.h)
  *   DIR/state/    LMDB (storage/mvcc/store.h)
  *   DIR/incoming/ a snapshot that will replace the state (node/datadir/install.h)
- *   DIR/reseal/   a copy of the state under a new data key (node/keys/reseal.h)
+ *   DIR/reseal/   a copy of the state under a new data key (node/encryption/reencrypt.h)
  *   DIR/key-uses  how much the active data key has sealed (clear text)
  *   DIR/clock     the reference for the wall clock (node/datadir/clock_guard.h)
  *   DIR/diverged  only after the leader had contradicted what was committed here: why
- *   DIR/sealed    only while the node is sealed (node/datadir/seal_mark.h)
- *   DIR/drill/    the work directory of restore tests (node/backup/restore_tests.h)
+ *   DIR/sealed    only while the node is sealed (node/datadir/seal_marker.h)
+ *   DIR/drill/    the work directory of restore tests (node/backup/restore_test/restore_tests.h)
  *
  * A new directory gets its parts in this order: subdirectories, keyring, format. Once its log has
  * been started, the format file says so. From then on a missing part is a loss, and the node does
@@ -29,7 +29,7 @@
 
 #include "node/config/config.h"
 #include "node/datadir/bootstrap_file.h"
-#include "storage/keys/keyring.h"
+#include "storage/encryption/keyring.h"
 
 struct sr_datadir {
     char path[PATH_MAX];

@@ -11,7 +11,7 @@
 
 #include "base/tree.h"
 #include "node/datadir/create.h"
-#include "storage/backup/fetch_all.h"
+#include "storage/backup/restore/fetch_all.h"
 
 static int check_space(struct sr_restore *restore, struct sr_err *err)
 {

@@ -11,10 +11,10 @@
 #define SR_NODE_DATADIR_FROM_BACKUP_H
 
 #include "node/config/config.h"
-#include "node/datadir/place.h"
-#include "storage/backup/fetch.h"
-#include "storage/backup/plan.h"
-#include "storage/backup/stage.h"
+#include "node/datadir/destination.h"
+#include "storage/backup/restore/fetch.h"
+#include "storage/backup/restore/plan.h"
+#include "storage/backup/restore/stage.h"
 
 /* How far revisions jump at a restore. No cluster is that far ahead of its backups. Why they jump:
  * docs/operations/disaster.md. */

@@ -6,7 +6,7 @@
 #define SR_NODE_DATADIR_FROM_ETCD_H
 
 #include "node/config/config.h"
-#include "node/datadir/place.h"
+#include "node/datadir/destination.h"
 #include "storage/etcd/import.h"
 
 struct sr_from_etcd {

@@ -21,7 +21,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
-#include "node/consensus/core/log_begin.h"
+#include "node/consensus/core/log_start.h"
 
 /* An incomplete snapshot is removed if nobody has added to it for so long. */
 #define STALE_S ((time_t)24 * 3600)

@@ -14,8 +14,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
-#include "node/datadir/suspect.h"
 
 #define NICE             10
 #define NS_PER_MS        UINT64_C(1000000)

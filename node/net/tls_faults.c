@@ -95,7 +95,7 @@ static void check_key(const struct sr_tls_bundle *bundle, struct sr_err *fault)
     SSL_CTX_free(plain);
 }
 
-/* With the rules of client/lib/transport.c, which are those of Go. */
+/* With the rules of client/lib/net/transport.c, which are those of Go. */
 static bool has_host(X509 *certificate, const char *host)
 {
     unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;

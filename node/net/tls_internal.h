@@ -82,7 +82,7 @@ int sr_tls_verify_peer(const SSL *ssl);
 /* As sr_stream_tls_status. @validation begins as zeros. */
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation);
 
-/* tls_ends.c */
+/* tls_expiry.c */
 /* Seconds since 1970; 0 for NULL and for what is no time. */
 int64_t sr_tls_seconds(const ASN1_TIME *time);
 

@@ -2,7 +2,7 @@
  *
  * A connection that a member opened to us, and that we receive on. We send only answers on it: to
  * the hello and to pings. Until the hello is accepted the other side is a guest
- * (node/net/guests.h).
+ * (node/net/handshakes.h).
  */
 #include <string.h>
 

@@ -8,7 +8,7 @@
  *   lookup.c        finds the address for that connection
  *   incoming.c      the connection from a member: we receive on it
  *   link.c          what both have: frames and hellos
- *   twins.c         two nodes that run as one member
+ *   duplicate.c         two nodes that run as one member
  *   bulk_server.c   connections that leave the loop after their hello
  *
  * An outgoing link, one for each other member, for as long as it is one:
@@ -27,7 +27,7 @@
 #include <uv.h>
 
 #include "base/log_rate.h"
-#include "node/net/guests.h"
+#include "node/net/handshakes.h"
 #include "node/net/listener.h"
 #include "node/net/stream.h"
 #include "node/peer/bulk.h"
@@ -75,7 +75,7 @@ enum outgoing_state {
     OUTGOING_CLOSING
 };
 
-/* A link that is UP moves to a new connection: see handover.c. */
+/* A link that is UP moves to a new connection: see migration.c. */
 struct migration {
     enum { MIGRATION_NONE, MIGRATION_CONNECTING, MIGRATION_DRAINING, MIGRATION_HELLO_SENT } state;
     struct sr_stream *stream;
@@ -112,8 +112,8 @@ struct outgoing {
     unsigned dropped_ca_ticks;
 };
 
-/* The processes that came as the same member: see twins.c. Each is known by the first half of its
- * sessions; 0: none. */
+/* The processes that came as the same member: see duplicate.c. Each is known by the first half of
+ * its sessions; 0: none. */
 struct duplicate {
     uint32_t process;  /* the last one that was accepted */
     uint32_t previous; /* the one before it */
@@ -241,7 +241,7 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
 /* Copy @text so that it is one line and can stand in double quotes. */
 void link_copy_printable(char *out, size_t size, const char *text);
 
-/* twins.c */
+/* duplicate.c */
 /* Whether to refuse @hello, which came from @address, because another node runs as @member, too. */
 bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, const char *address,
                       struct rejection *rejection);
@@ -257,7 +257,7 @@ bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongro
 /* Join the threads that are done; wait for them when @all. */
 void bulk_reap(struct sr_peers *peers, bool all);
 
-/* handover.c */
+/* migration.c */
 /* Begin one if the certificates call for it, or end one that takes too long. */
 void migration_tick(struct outgoing *outgoing);
 /* The newest ping was answered. */

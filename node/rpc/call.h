@@ -48,7 +48,7 @@ struct sr_call {
     struct sr_bytes client; /* size u8 and serial number of its certificate, then its address */
     bool is_anonymous;      /* the client presented no certificate, and actor is "" */
     /* If is_anonymous: the service sets it after a valid password or token. Until then, the
-     * connection has only a guest's slot (node/net/guests.h). */
+     * connection has only a guest's slot (node/net/handshakes.h). */
     bool *has_logged_in;
     bool is_secret; /* set by the service: the request has a password, and its memory is wiped */
     void *state;    /* the service's own; NULL at first */

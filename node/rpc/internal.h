@@ -15,7 +15,7 @@
 #include <pthread.h>
 
 #include "base/json_reader.h"
-#include "node/net/guests.h"
+#include "node/net/handshakes.h"
 #include "node/net/stream.h"
 #include "node/net/wake.h"
 #include "node/rpc/call_internal.h"

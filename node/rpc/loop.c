@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/net/pulse.h"
+#include "node/net/loop_heartbeat.h"
 #include "node/rpc/internal.h"
 
 #define TICK_MS 100

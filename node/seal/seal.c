@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/thread.h"
-#include "node/datadir/unrecorded.h"
+#include "node/datadir/audit_spool.h"
 #include "node/seal/wipe.h"
 
 #define EXIT_NO_RESTART 2

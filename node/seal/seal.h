@@ -8,7 +8,7 @@
 
 #include <stdatomic.h>
 
-#include "node/datadir/seal_mark.h"
+#include "node/datadir/seal_marker.h"
 
 /* In the environment of the program that follows. */
 #define SR_SEAL_DIR_VARIABLE  "STRONGROOM_SEALED_DIR"

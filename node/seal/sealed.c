@@ -16,10 +16,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "node/admin/renewal.h"
+#include "node/admin/port_tls.h"
+#include "node/datadir/audit_spool.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/lock.h"
-#include "node/datadir/unrecorded.h"
 #include "node/seal/seal.h"
 
 #define TICK_MS            200

@@ -20,7 +20,7 @@
 
 #include "base/metrics.h"
 #include "node/net/tls.h"
-#include "storage/keys/keyring.h"
+#include "storage/encryption/keyring.h"
 #include "storage/mvcc/store.h"
 
 struct sr_snapshot_receiver;

@@ -1,3 +1,3 @@
 strongroom_library(sr_audit
-    SOURCES block.c describe.c export.c keys.c proof.c verify.c
-    LINK sr_keys sr_proto)
+    SOURCES block.c describe.c export.c key_list.c checkpoint.c verify.c
+    LINK sr_encryption sr_proto)

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "storage/keys/evp.h"
+#include "storage/encryption/evp.h"
 
 #define SALT_AT     10
 #define SALT_BYTES  16

@@ -48,7 +48,7 @@ enum sr_audit_field {
     SR_AUDIT_ADDRESS,
     SR_AUDIT_OUTCOME, /* "ok", "admitted", or the name of an error */
     SR_AUDIT_DETAIL,
-    SR_AUDIT_KEYS, /* keys.h */
+    SR_AUDIT_KEYS, /* key_list.h */
     SR_AUDIT_FIELDS
 };
 

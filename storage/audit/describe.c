@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "storage/audit/block.h"
-#include "storage/audit/keys.h"
+#include "storage/audit/key_list.h"
 
 #define TEXT_BYTES_MAX 1024
 

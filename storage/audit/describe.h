@@ -17,7 +17,7 @@
 struct sr_audit_description {
     struct sr_buf operation;
     struct sr_buf detail; /* name=value, set apart by spaces */
-    struct sr_buf keys;   /* keys.h */
+    struct sr_buf keys;   /* key_list.h */
 };
 
 void sr_audit_description_clear(struct sr_audit_description *description); /* keeps the memory */

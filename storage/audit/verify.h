@@ -7,7 +7,7 @@
 #ifndef SR_STORAGE_AUDIT_VERIFY_H
 #define SR_STORAGE_AUDIT_VERIFY_H
 
-#include "storage/audit/proof.h"
+#include "storage/audit/checkpoint.h"
 
 struct sr_audit_copy {
     const char *name;                      /* for errors */

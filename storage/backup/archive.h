@@ -2,10 +2,10 @@
  *
  * An archive: one backup as an encrypted file that may leave the cluster. A full archive holds the
  * state at one revision (storage/snapshot/snapshot.h). An incremental one holds what changed
- * between two revisions (storage/snapshot/changes.h).
+ * between two revisions (storage/snapshot/incremental.h).
  *
  *   store ──reader──► chunks ──zstd──► pieces of 1 MiB ──AES-256-GCM──► sink
- *   source ──► pieces ──► chunks ──► storage/backup/staging.h, or only a check
+ *   source ──► pieces ──► chunks ──► storage/backup/restore/staging.h, or only a check
  *
  * Each archive has a key of its own. Only its header is in the clear: what one needs to know to
  * choose an archive. docs/formats/archive.md describes the bytes.
@@ -26,8 +26,8 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "storage/keys/archive_key.h"
-#include "storage/snapshot/changes.h"
+#include "storage/encryption/archive_key.h"
+#include "storage/snapshot/incremental.h"
 
 #define SR_ARCHIVE_BLOCK_BYTES ((size_t)1024 * 1024) /* of compressed stream */
 

@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "storage/snapshot/changes_format.h"
 #include "storage/snapshot/format.h"
+#include "storage/snapshot/incremental_format.h"
 #include "storage/snapshot/leases.h"
-#include "storage/state/parts.h"
+#include "storage/state/system_records.h"
 
 void sr_archive_check_begin(struct sr_archive_check *check, const struct sr_archive_header *header)
 {

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
-#include "storage/keys/hkdf.h"
+#include "storage/encryption/hkdf.h"
 
 #define MAGIC        "SRARCHIV"
 #define MAGIC_BYTES  8

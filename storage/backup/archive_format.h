@@ -14,7 +14,7 @@
 #define SR_STORAGE_BACKUP_ARCHIVE_FORMAT_H
 
 #include "storage/backup/archive.h"
-#include "storage/keys/seal.h"
+#include "storage/encryption/aead.h"
 
 #define SR_ARCHIVE_FORMAT       1
 #define SR_ARCHIVE_PREFIX_BYTES 4 /* of a piece */

@@ -15,7 +15,7 @@
 #include "storage/backup/archive_check.h"
 #include "storage/backup/archive_format.h"
 #include "storage/mvcc/store_internal.h"
-#include "storage/snapshot/changes.h"
+#include "storage/snapshot/incremental.h"
 
 #define LEVEL_DEFAULT 3
 /* If all views are taken, try again for half a minute. */

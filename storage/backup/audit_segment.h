@@ -11,7 +11,7 @@
 #define SR_STORAGE_BACKUP_AUDIT_SEGMENT_H
 
 #include "storage/audit/block.h"
-#include "storage/keys/archive_key.h"
+#include "storage/encryption/archive_key.h"
 #include "storage/target/target.h"
 
 #define SR_AUDIT_SEGMENT_PREFIX "audit/"

@@ -12,8 +12,8 @@
 #include "base/check.h"
 #include "proto/message.h"
 #include "storage/backup/manifest_rules.h"
-#include "storage/keys/curves.h"
-#include "storage/keys/signed.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/signed.h"
 
 #define MANIFEST_LABEL    "strongroom manifest 1"
 #define TEST_RESULT_LABEL "strongroom proof 1"

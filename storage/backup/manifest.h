@@ -24,7 +24,7 @@
 #include "proto/limits.h"
 #include "storage/backup/archive.h"
 #include "storage/backup/archive_digest.h"
-#include "storage/keys/archive_key.h"
+#include "storage/encryption/archive_key.h"
 
 #define SR_MANIFEST_FORMAT         1
 #define SR_MANIFEST_HASH_BYTES     32

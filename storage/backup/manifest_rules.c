@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "proto/limits.h"
-#include "storage/keys/curves.h"
+#include "storage/encryption/curves.h"
 
 static int invalid(struct sr_err *err, const char *what)
 {

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "proto/limits.h"
-#include "storage/keys/succession.h"
+#include "storage/encryption/rotation_chain.h"
 
 /* From the signer back: nobody before a link that does not hold is followed by it. */
 bool sr_signers_include(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES])

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Who signed before: each manifest has the line of keys that followed each other
- * (storage/keys/succession.h, decision 0041). Any thread.
+ * (storage/encryption/rotation_chain.h, decision 0041). Any thread.
  */
 #ifndef SR_STORAGE_BACKUP_SIGNERS_H
 #define SR_STORAGE_BACKUP_SIGNERS_H
 
-#include "proto/offsite.pb-c.h"
+#include "proto/backup.pb-c.h"
 #include "storage/backup/manifest.h"
 
 /* Whether who signed @manifest came after @key, as @key and all between them have signed. */

@@ -15,7 +15,7 @@
 #include "storage/etcd/bolt_writer.h"
 #include "storage/etcd/pair.h"
 #include "storage/etcd/users.h"
-#include "storage/mvcc/hidden.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/snapshot/leases.h"
 
 struct export

@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "base/crc32.h"
 #include "storage/etcd/pair.h"
-#include "storage/mvcc/hidden.h"
+#include "storage/mvcc/erasure/hidden.h"
 
 /* A view holds pages that LMDB could use again: after so many lookups there is a new one. */
 #define LOOKUPS_PER_VIEW 1000

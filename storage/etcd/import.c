@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads etcd's database and stages it as if it were a full backup (storage/backup/staging.h), in
- * the format of a snapshot. That checks it once more, and reads it back from the disk at the end.
+ * Reads etcd's database and stages it as if it were a full backup
+ * (storage/backup/restore/staging.h), in the format of a snapshot. That checks it once more, and
+ * reads it back from the disk at the end.
  *
  * etcd may have been in the middle of a compaction. So the versions are staged as if nothing were
  * compacted, and the new node compacts them when it starts.

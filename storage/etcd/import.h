@@ -7,7 +7,7 @@
 #ifndef SR_STORAGE_ETCD_IMPORT_H
 #define SR_STORAGE_ETCD_IMPORT_H
 
-#include "storage/backup/staging.h"
+#include "storage/backup/restore/staging.h"
 
 struct sr_import {
     int fd; /* of the file; the caller's */
@@ -23,7 +23,7 @@ struct sr_import {
 /* Build the state. If this fails, delete what is in the directory. Blocks.
  * SR_FORMAT: the file is no database of etcd. SR_REJECTED: it has no SHA-256. SR_CORRUPT: it is
  * damaged. SR_LIMIT: it has a key or value that is too long here; the text says at which revision.
- * Other errors are those of storage/backup/staging.h. */
+ * Other errors are those of storage/backup/restore/staging.h. */
 int sr_import_run(struct sr_import *import, struct sr_staged_result *ret, struct sr_err *err);
 
 #endif

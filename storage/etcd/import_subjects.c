@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Produces what a restore reads from a target: an erasure record and an epoch key. Staging then
- * decrypts each value once, and stores the key of each subject (storage/backup/staging_subjects.c).
+ * decrypts each value once, and stores the key of each subject
+ * (storage/backup/restore/staging_subjects.c).
  */
 #include "storage/etcd/import_subjects.h"
 
@@ -10,7 +11,7 @@
 #include "proto/limits.h"
 #include "proto/subject.h"
 #include "proto/subjects.pb-c.h"
-#include "storage/keys/seal.h"
+#include "storage/encryption/aead.h"
 
 static void pack_erasure_state(const struct sr_import *import, struct sr_buf *out)
 {

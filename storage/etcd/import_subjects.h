@@ -6,8 +6,8 @@
 #ifndef SR_STORAGE_ETCD_IMPORT_SUBJECTS_H
 #define SR_STORAGE_ETCD_IMPORT_SUBJECTS_H
 
+#include "storage/erasure/subject_cipher.h"
 #include "storage/etcd/import.h"
-#include "storage/keys/subject_cipher.h"
 #include "storage/snapshot/format.h"
 
 /* All zeros at first. */

@@ -6,7 +6,7 @@
 #define SR_STORAGE_ETCD_PAIR_H
 
 #include "storage/etcd/layout.h"
-#include "storage/mvcc/subject_value.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/snapshot/format.h"
 
 /* Make the pair of @item: its name in @name, its value in @value, which is emptied before. Returns

@@ -13,8 +13,8 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/users.pb-c.h"
-#include "storage/state/range.h"
-#include "storage/state/users_change.h"
+#include "storage/state/auth/users_command.h"
+#include "storage/state/kv/range.h"
 
 #define ENABLED  "authEnabled"
 #define REVISION "authRevision"

@@ -1,8 +1,8 @@
 strongroom_library(sr_mvcc
-    SOURCES audit_table.c compaction.c event.c events.c flush.c header.c index_buffer.c index_check.c
-        index_lookup.c lease_keys.c lease_table.c leases.c links.c lmdb.c lmdb_format.c memtable.c
-        memtable_arena.c memtable_leases.c memtable_log.c memtable_order.c meta.c meta_values.c table_digest.c
-        pages.c pages_live.c pages_read.c pages_walk.c part.c pin.c read_ahead.c record.c
-        request_clock.c request_ids.c request_record.c request_ring.c scan.c scan_lmdb.c scrub.c
-        hidden.c sealed_value.c sizes.c space.c state_hash.c store.c subject_file.c subject_value.c view.c writer.c
-    LINK sr_audit PkgConfig::lmdb)
+    SOURCES audit/audit_table.c compaction.c event.c events.c flush.c lmdb/header.c lmdb/index_buffer.c lmdb/index_check.c
+        lmdb/index_lookup.c lease/lease_keys.c lease/lease_table.c lease/leases.c lmdb/links.c lmdb/lmdb.c lmdb/lmdb_format.c memtable/memtable.c
+        memtable/memtable_arena.c memtable/memtable_leases.c memtable/memtable_log.c memtable/memtable_order.c meta.c lmdb/meta_values.c lmdb/table_digest.c
+        lmdb/pages.c lmdb/pages_live.c lmdb/pages_read.c lmdb/pages_walk.c system_record.c pin.c lmdb/read_ahead.c lmdb/record.c
+        dedup/request_clock.c dedup/request_ids.c dedup/request_record.c dedup/request_ring.c scan.c scan_lmdb.c scrub.c
+        erasure/hidden.c lmdb/encrypted_value.c sizes.c space.c state_hash.c store.c erasure/subject_file.c erasure/subject_value.c view.c writer.c
+    LINK sr_audit sr_erasure PkgConfig::lmdb)

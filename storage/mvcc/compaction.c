@@ -13,7 +13,7 @@
  */
 #include "base/alloc.h"
 #include "base/check.h"
-#include "storage/mvcc/links.h"
+#include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/store_internal.h"
 
 /* Events are read in groups, so that no cursor is open on the log table while it is changed. */

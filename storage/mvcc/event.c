@@ -9,7 +9,7 @@
  */
 #include "storage/mvcc/event.h"
 
-#include "storage/mvcc/pages.h"
+#include "storage/mvcc/lmdb/pages.h"
 
 static int invalid_event(int64_t revision, struct sr_err *err)
 {

@@ -5,7 +5,7 @@
 #ifndef SR_STORAGE_MVCC_EVENT_H
 #define SR_STORAGE_MVCC_EVENT_H
 
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/lmdb/record.h"
 
 struct sr_event {
     struct sr_bytes key; /* decrypted; valid until the reader reads again */

@@ -9,10 +9,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/huge.h"
-#include "storage/mvcc/audit_table.h"
-#include "storage/mvcc/lease_table.h"
-#include "storage/mvcc/lmdb_format.h"
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/lease/lease_table.h"
+#include "storage/mvcc/lmdb/lmdb_format.h"
+#include "storage/mvcc/lmdb/record.h"
 #include "storage/mvcc/store_internal.h"
 
 /* With less free space than this, a failed write is blamed on a full disk. */

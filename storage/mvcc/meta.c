@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "storage/mvcc/audit_table.h"
+#include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/store_internal.h"
 
 _Static_assert(SR_STATE_BYTES ==

@@ -7,7 +7,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
-#include "storage/mvcc/hidden.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/scan_lmdb.h"
 
 /* A memtable as a source. */

@@ -6,8 +6,8 @@
  */
 #include "storage/mvcc/scan_lmdb.h"
 
-#include "storage/mvcc/index_lookup.h"
-#include "storage/mvcc/links.h"
+#include "storage/mvcc/lmdb/index_lookup.h"
+#include "storage/mvcc/lmdb/links.h"
 
 /* Entries stepped over one by one before the tree is searched again. */
 #define STEPS_MAX 4

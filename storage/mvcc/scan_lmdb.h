@@ -7,7 +7,7 @@
 #ifndef SR_STORAGE_MVCC_SCAN_LMDB_H
 #define SR_STORAGE_MVCC_SCAN_LMDB_H
 
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/lmdb/record.h"
 #include "storage/mvcc/store_internal.h"
 
 struct sr_lmdb_scan {

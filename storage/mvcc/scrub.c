@@ -9,11 +9,11 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "storage/keys/siphash.h"
-#include "storage/mvcc/audit_table.h"
+#include "base/siphash.h"
+#include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/event.h"
-#include "storage/mvcc/links.h"
-#include "storage/mvcc/pages_live.h"
+#include "storage/mvcc/lmdb/links.h"
+#include "storage/mvcc/lmdb/pages_live.h"
 #include "storage/mvcc/store_internal.h"
 
 #define STEP_NS               UINT64_C(100000000)

@@ -6,13 +6,13 @@
 #include "storage/mvcc/state_hash.h"
 
 #include "base/alloc.h"
-#include "storage/keys/evp.h"
+#include "storage/encryption/evp.h"
 
 enum {
     EVENT_PUT = 1,
     EVENT_DELETE = 2,
     EVENT_COMPACTION = 3,
-    /* 4 and 5 are events of parts (storage/state/parts.c), as others may be. */
+    /* 4 and 5 are events of parts (storage/state/system_records.c), as others may be. */
     EVENT_LEASE = 6,
     EVENT_ENCRYPTED_PUT = 12
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The state hash (P5): a chain of SHA-256 hashes. Each revision, each compaction and each change of
- * a replicated part (storage/mvcc/part.h) adds a link:
+ * a replicated part (storage/mvcc/system_record.h) adds a link:
  *
  *   H' = SHA-256(H || revision || events of the revision, in order)
  *
@@ -11,7 +11,7 @@
 #ifndef SR_STORAGE_MVCC_STATE_HASH_H
 #define SR_STORAGE_MVCC_STATE_HASH_H
 
-#include "storage/mvcc/leases.h"
+#include "storage/mvcc/lease/leases.h"
 #include "storage/mvcc/mvcc.h"
 
 #define SR_STATE_HASH_BYTES 32
@@ -27,8 +27,8 @@ void sr_statehash_begin(struct sr_statehash *hash, const uint8_t previous[SR_STA
 void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct sr_bytes value,
                         const struct sr_version *version);
 void sr_statehash_compaction(struct sr_statehash *hash, int64_t compact_revision);
-/* Add a change of a part. @event is from the part's row (storage/mvcc/part.h), @record is the new
- * packed record. */
+/* Add a change of a part. @event is from the part's row (storage/mvcc/system_record.h), @record is
+ * the new packed record. */
 void sr_statehash_system_record(struct sr_statehash *hash, uint8_t event, struct sr_bytes record);
 /* Add that @lease was granted, or has @revoked. */
 void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease, bool revoked);

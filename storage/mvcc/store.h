@@ -30,7 +30,7 @@
 #include "base/mailbox.h"
 #include "base/metrics.h"
 #include "proto/api_error.h"
-#include "storage/keys/keyring.h"
+#include "storage/encryption/keyring.h"
 
 struct sr_store;
 

@@ -19,16 +19,16 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "storage/keys/subject_cipher.h"
-#include "storage/mvcc/index_buffer.h"
-#include "storage/mvcc/lmdb.h"
-#include "storage/mvcc/memtable.h"
+#include "storage/erasure/subject_cipher.h"
+#include "storage/mvcc/erasure/subject_file.h"
+#include "storage/mvcc/lmdb/index_buffer.h"
+#include "storage/mvcc/lmdb/lmdb.h"
+#include "storage/mvcc/memtable/memtable.h"
 #include "storage/mvcc/mvcc.h"
-#include "storage/mvcc/subject_file.h"
 
-struct sr_requests;      /* storage/mvcc/request_ids.h */
-struct sr_leases;        /* storage/mvcc/lease_table.h */
-struct sr_idx_key;       /* storage/mvcc/record.h */
+struct sr_requests;      /* storage/mvcc/dedup/request_ids.h */
+struct sr_leases;        /* storage/mvcc/lease/lease_table.h */
+struct sr_idx_key;       /* storage/mvcc/lmdb/record.h */
 struct sr_apply_context; /* storage/state/apply.c */
 
 /* How far compaction has removed old versions from LMDB. */

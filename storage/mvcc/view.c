@@ -17,9 +17,9 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "storage/mvcc/hidden.h"
-#include "storage/mvcc/index_lookup.h"
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/lmdb/index_lookup.h"
+#include "storage/mvcc/lmdb/record.h"
 #include "storage/mvcc/store_internal.h"
 
 static int open_txn(struct sr_view *view, struct sr_err *err)

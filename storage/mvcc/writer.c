@@ -10,7 +10,7 @@
  */
 #include "base/alloc.h"
 #include "base/check.h"
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/lmdb/record.h"
 #include "storage/mvcc/store_internal.h"
 
 #define LOOKUPS 2048

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
-#include "storage/keys/padding.h"
+#include "storage/encryption/padding.h"
 #include "storage/raftlog/internal.h"
 
 #define VERSION          1

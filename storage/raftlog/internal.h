@@ -29,7 +29,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "storage/keys/seal.h"
+#include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
 
 #define SR_RAFTLOG_SECTOR         512

@@ -30,7 +30,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/metrics.h"
-#include "storage/keys/keyring.h"
+#include "storage/encryption/keyring.h"
 
 struct sr_raftlog;
 

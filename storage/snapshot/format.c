@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "storage/mvcc/record.h"
-#include "storage/mvcc/request_record.h"
-#include "storage/state/parts.h"
+#include "storage/mvcc/dedup/request_record.h"
+#include "storage/mvcc/lmdb/record.h"
+#include "storage/state/system_records.h"
 
 #define MAGIC       "SRIMAGE\n"
 #define MAGIC_BYTES 8

@@ -11,17 +11,17 @@
  *                the cluster record; with incompatible flag 1 also the backup catalogue: each as
  *                size u32 and packed record (empty: none), then its secret, if it has one;
  *                with incompatible flag 2: the clock of remembered requests
- *                (storage/mvcc/request_clock.h);
+ *                (storage/mvcc/dedup/request_clock.h);
  *                with incompatible flag 4: leases ever granted u64, those that there are u64;
  *                with incompatible flag 64: base and head of the audit log, each number u64 and
  *                hash 32;
  *                with incompatible flag 256: epoch u32 and rows u32 of the subjects' keys
  *   'L' leases   see leases.h
- *   'S' subjects a piece of their keys (storage/keys/subject_table.h); never in an archive
- *   'R' requests number u64, size u32 and record (storage/mvcc/request_record.h)
+ *   'S' subjects a piece of their keys (storage/erasure/subject_table.h); never in an archive
+ *   'R' requests number u64, size u32 and record (storage/mvcc/dedup/request_record.h)
  *   'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
  *                `request`, after the last request
- *   'V' versions revision u64, size of the name u16, header 32 (storage/mvcc/record.h), name,
+ *   'V' versions revision u64, size of the name u16, header 32 (storage/mvcc/lmdb/record.h), name,
  *                value; only those that a compaction to the compact revision would leave
  *   'T' trailer  requests u64, versions u64, bytes of the chunks before u64
  *
@@ -35,8 +35,8 @@
 #ifndef SR_STORAGE_SNAPSHOT_FORMAT_H
 #define SR_STORAGE_SNAPSHOT_FORMAT_H
 
-#include "storage/mvcc/memtable.h"
-#include "storage/mvcc/request_ids.h"
+#include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/memtable/memtable.h"
 #include "storage/snapshot/snapshot.h"
 
 #define SR_SNAPSHOT_FORMAT     1

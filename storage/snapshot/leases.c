@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "storage/mvcc/lease_table.h"
+#include "storage/mvcc/lease/lease_table.h"
 
 int sr_snapshot_leases_read(struct sr_view *view, uint64_t granted, struct sr_buf *out,
                             struct sr_err *err)

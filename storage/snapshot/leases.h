@@ -9,7 +9,7 @@
 #ifndef SR_STORAGE_SNAPSHOT_LEASES_H
 #define SR_STORAGE_SNAPSHOT_LEASES_H
 
-#include "storage/mvcc/leases.h"
+#include "storage/mvcc/lease/leases.h"
 #include "storage/mvcc/store_internal.h"
 
 #define SR_SNAPSHOT_LEASES_PER_CHUNK 32768

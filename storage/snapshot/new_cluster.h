@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/snapshot.h"
-#include "storage/state/parts.h"
+#include "storage/state/system_records.h"
 
 struct sr_snapshot_new_cluster {
     uint64_t from_cluster_id;

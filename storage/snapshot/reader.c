@@ -10,7 +10,7 @@
  * compaction is unfinished, the reader looks up each version at or below the compact revision to
  * see whether a newer one has replaced it.
  */
-#include "storage/mvcc/audit_table.h"
+#include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/event.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"

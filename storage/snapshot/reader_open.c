@@ -10,7 +10,7 @@
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/reader_impl.h"
 #include "storage/snapshot/requests.h"
-#include "storage/state/parts.h"
+#include "storage/state/system_records.h"
 
 /* Load the parts of the state at the point, and their secrets. */
 struct system_records {

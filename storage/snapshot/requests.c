@@ -6,7 +6,7 @@
 #include "storage/snapshot/requests.h"
 
 #include "base/alloc.h"
-#include "storage/mvcc/request_record.h"
+#include "storage/mvcc/dedup/request_record.h"
 
 static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *number, uint64_t end,
                         struct sr_buf *chunk, struct sr_err *err)

@@ -27,7 +27,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "storage/keys/keyring.h"
+#include "storage/encryption/keyring.h"
 
 struct sr_store;
 

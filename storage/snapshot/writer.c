@@ -13,7 +13,7 @@
  * takes it for a complete one.
  */
 #include "base/alloc.h"
-#include "storage/mvcc/audit_table.h"
+#include "storage/mvcc/audit/audit_table.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of a snapshot writer. storage/backup/staging.c needs it to add incremental backups
- * after the snapshot. Inside storage/ only.
+ * The inside of a snapshot writer. storage/backup/restore/staging.c needs it to add incremental
+ * backups after the snapshot. Inside storage/ only.
  */
 #ifndef SR_STORAGE_SNAPSHOT_WRITER_IMPL_H
 #define SR_STORAGE_SNAPSHOT_WRITER_IMPL_H

@@ -5,7 +5,7 @@
  */
 #include "base/alloc.h"
 #include "storage/snapshot/writer_impl.h"
-#include "storage/state/cluster_record.h"
+#include "storage/state/cluster/membership.h"
 
 /* How much a crash may cost. It is also the size of a transaction. */
 #define STAGED_BYTES_MAX   ((size_t)4 * 1024 * 1024)

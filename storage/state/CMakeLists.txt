@@ -1,11 +1,11 @@
 strongroom_library(sr_state
-    SOURCES access.c access_check.c apply.c audit_apply.c audit_offline.c audit_record.c audit_sign.c
-        backup_catalogue.c backup_change.c backup_draft.c
-        backup_record.c backup_reseal.c backup_view.c backup_window.c cluster_alarms.c
-        cluster_answer.c cluster_change.c cluster_check.c cluster_draft.c cluster_record.c
-        compare.c entry.c execute.c feed.c key_ranges.c lease.c lease_access.c lease_read.c open.c
-        parts.c range.c range_sort.c response.c revision.c revision_times.c sessions_change.c txn.c txn_path.c
-        txn_read.c users_change.c users_lists.c users_record.c
-        erasure_change.c erasure_legacy.c erasure_record.c erasure_request.c
-        subject_answer.c subject_command.c
+    SOURCES auth/access.c auth/access_check.c apply.c audit/audit_apply.c audit/audit_offline.c audit/audit_state.c audit/audit_sign.c
+        backup/catalog_entries.c backup/backup_command.c backup/catalog_builder.c
+        backup/catalog.c backup/backup_secret.c backup/catalog_query.c backup/backup_window.c cluster/cluster_alarms.c
+        cluster/cluster_response.c cluster/cluster_command.c cluster/membership_check.c cluster/membership_builder.c cluster/membership.c
+        kv/compare.c entry.c execute.c watch/events.c auth/key_ranges.c lease/lease.c lease/lease_access.c lease/lease_read.c open.c
+        system_records.c kv/range.c kv/range_sort.c kv/response.c kv/revision.c kv/revision_times.c auth/sessions_command.c kv/txn.c kv/txn_path.c
+        kv/txn_read.c auth/users_command.c auth/users_lists.c auth/users_state.c
+        erasure/erasure_command.c erasure/erasure_legacy.c erasure/erasure_state.c erasure/erasure_request.c
+        erasure/subject_result.c erasure/subject_command.c
     LINK sr_mvcc sr_raftlog sr_proto)

@@ -25,10 +25,10 @@
 #include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/put_command.h"
-#include "storage/mvcc/request_ids.h"
+#include "storage/mvcc/dedup/request_ids.h"
 #include "storage/state/apply_internal.h"
-#include "storage/state/cluster_record.h"
-#include "storage/state/lease_access.h"
+#include "storage/state/cluster/membership.h"
+#include "storage/state/lease/lease_access.h"
 
 struct sr_apply_context *sr_apply_context_of(struct sr_store *store)
 {

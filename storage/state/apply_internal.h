@@ -8,8 +8,8 @@
 #include "base/alloc.h"
 #include "proto/command.h"
 #include "storage/mvcc/store_internal.h"
-#include "storage/state/audit_apply.h"
-#include "storage/state/erasure_record.h"
+#include "storage/state/audit/audit_apply.h"
+#include "storage/state/erasure/erasure_state.h"
 
 /* What the apply thread keeps between entries. */
 struct sr_apply_context {

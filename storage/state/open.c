@@ -6,10 +6,10 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
-#include "storage/mvcc/index_check.h"
-#include "storage/mvcc/lease_table.h"
+#include "storage/mvcc/lease/lease_table.h"
+#include "storage/mvcc/lmdb/index_check.h"
 #include "storage/mvcc/store_internal.h"
-#include "storage/state/parts.h"
+#include "storage/state/system_records.h"
 
 static void set_options(struct sr_store *store, const struct sr_store_options *options)
 {

@@ -4,7 +4,7 @@
  *
  *   file_target.c  opens, reads, lists, removes
  *   file_put.c     puts
- *   file_enter.c   finds the directory of an object
+ *   file_path.c   finds the directory of an object
  *   file_walk.c    lists directories
  */
 #ifndef SR_STORAGE_TARGET_FILE_TARGET_H

@@ -15,7 +15,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "storage/target/credentials.h"
-#include "storage/target/patience.h"
+#include "storage/target/stall_detector.h"
 #include "storage/target/target.h"
 
 /* The largest answer that is kept in memory: a list of 1,000 objects, or an error. */
@@ -63,7 +63,7 @@ struct sr_http_exchange {
     uint64_t bytes_per_second; /* of a body, either way; 0: no limit */
     unsigned timeout_ms;       /* for all of it; 0: none */
     bool ignore_cancel;        /* goes on when options.cancelled is set */
-    bool is_long_running;      /* the answer may take minutes (patience.h) */
+    bool is_long_running;      /* the answer may take minutes (stall_detector.h) */
     /* Receives the body of a successful answer piece by piece; NULL: it goes into answer.body. Any
      * result but SR_OK ends the exchange and is stored in data_status. */
     int (*on_data)(void *arg, const struct sr_http_response *response, const void *data,

@@ -4,7 +4,7 @@
  *
  *   s3.c          opens, probes
  *   s3_request.c  one request, with its retries
- *   s3_reason.c   explains a failure in words
+ *   s3_error.c   explains a failure in words
  *   s3_object.c   get, head, remove
  *   s3_list.c     lists objects, versions and unfinished uploads
  *   s3_put.c      puts, in one request or in parts
@@ -111,7 +111,7 @@ unsigned sr_s3_request_step(struct sr_s3_request *request);
 int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr_err *err);
 /* Stop @request if it runs, free what it holds, and wipe it. */
 void sr_s3_request_close(struct sr_s3_request *request);
-/* s3_reason.c: write into request->err why it has failed. The text uses the verdict, @error and the
+/* s3_error.c: write into request->err why it has failed. The text uses the verdict, @error and the
  * rest of the answer. */
 void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *error);
 /* @head was refused, and an answer to HEAD has no body with a reason. Send a similar request whose

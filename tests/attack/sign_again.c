@@ -11,7 +11,7 @@
 #include "node/datadir/datadir.h"
 #include "proto/level.h"
 #include "storage/backup/manifest.h"
-#include "storage/state/backups.h"
+#include "storage/state/backup/backups.h"
 
 static void must(int status, const struct sr_err *err)
 {

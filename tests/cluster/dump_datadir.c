@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "node/config/config.h"
-#include "node/datadir/survivor.h"
+#include "node/datadir/recovery_source.h"
 #include "storage/snapshot/snapshot.h"
 
 static struct sr_err err;

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Bytes that change on a disk: found when the node starts or when it reads them, and never served.
 
-Unit tests go through all bytes of small files (test_damage.c, test_store_pages.c, test_datadir.c,
+Unit tests go through all bytes of small files (test_corruption.c, test_store_pages.c, test_datadir.c,
 test_keyring.c); here real nodes meet some of them.
 """
 

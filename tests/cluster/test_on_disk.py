@@ -10,7 +10,7 @@ import pytest
 from cluster import Cluster, wait_for
 from test_feature_level import epoch, set_level
 
-SHORT_FORM = 2  # storage/mvcc/lmdb_format.h
+SHORT_FORM = 2  # storage/mvcc/lmdb/lmdb_format.h
 
 
 def writes_directly(node):

@@ -22,7 +22,7 @@ SETTINGS = {"client.tls.client_certificates": "optional", "login.required": True
             "cluster.administrators": ["root"], "client.connections_max": 20, "memory_limit_bytes": 256 << 20,
             "audit.reads": ["care/"]}
 DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6, 4
-TABLE = pathlib.Path(__file__).resolve().parents[2] / "node/api/methods.c"
+TABLE = pathlib.Path(__file__).resolve().parents[2] / "node/api/core/methods.c"
 METHODS = re.findall(r'\{"(/[^"]+)"', TABLE.read_text())
 
 

@@ -9,8 +9,8 @@
 #include "base/check.h"
 #include "storage/backup/archive_check.h"
 #include "storage/backup/archive_format.h"
-#include "storage/snapshot/changes_format.h"
 #include "storage/snapshot/format.h"
+#include "storage/snapshot/incremental_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,8 +5,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/audit/export.h"
-#include "storage/audit/keys.h"
-#include "storage/keys/signed.h"
+#include "storage/audit/key_list.h"
+#include "storage/encryption/signed.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -14,12 +14,12 @@
 
 #include "base/check.h"
 #include "node/cluster/join_match.h"
-#include "node/cluster/token.h"
+#include "node/cluster/join_token.h"
 #include "node/datadir/joined.h"
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
-#include "storage/state/cluster_change.h"
+#include "storage/state/cluster/cluster_command.h"
 
 #define OP_BYTES  6
 #define OPS_MAX   200
@@ -333,7 +333,7 @@ static void run_packed(const uint8_t *data, size_t size)
     }
     struct run run = {.record = NULL};
     if (sr_message_check(&strongroom__membership__descriptor, packed.data, packed.size, NULL) ==
-        SR_OK) { /* as storage/state/cluster_record.c takes it */
+        SR_OK) { /* as storage/state/cluster/membership.c takes it */
         run.record = strongroom__membership__unpack(NULL, packed.size, packed.data);
     }
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);

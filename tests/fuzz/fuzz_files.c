@@ -13,7 +13,7 @@
  *   7  DIR/joined, with the digest that it must have
  *   8  DIR/join-peers
  */
-#include "storage/keys/keyring.c" /* for its list of keys */
+#include "storage/encryption/keyring.c" /* for its list of keys */
 
 #include <openssl/evp.h>
 

@@ -11,9 +11,9 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/backup/manifest.h"
-#include "storage/backup/subject_keys.h"
-#include "storage/keys/curves.h"
-#include "storage/keys/signed.h"
+#include "storage/backup/restore/subject_keys.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/signed.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "scratch.h"
-#include "storage/mvcc/pages.h"
+#include "storage/mvcc/lmdb/pages.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/snapshot.h"
 

@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "scratch.h"
-#include "storage/backup/staging_impl.h"
+#include "storage/backup/restore/staging_impl.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -10,7 +10,7 @@
 #include <limits.h>
 
 #include "base/buf.h"
-#include "storage/keys/keyring.h"
+#include "storage/encryption/keyring.h"
 
 #define SCRATCH_CLUSTER UINT64_C(0xc1)
 #define SCRATCH_MEMBER  UINT64_C(0xa1)

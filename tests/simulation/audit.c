@@ -5,8 +5,8 @@
 #include "tests/simulation/audit.h"
 
 #include "base/alloc.h"
-#include "node/cluster/audit_policy.h"
-#include "storage/mvcc/audit_table.h"
+#include "node/cluster/audit.h"
+#include "storage/mvcc/audit/audit_table.h"
 #include "tests/simulation/world.h"
 
 #define AUDITED_KEY 0 /* reads of this register are audited in some lives */

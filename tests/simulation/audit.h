@@ -23,7 +23,7 @@ struct audit {
 /* Decide whether this life is audited, and set world->config accordingly. */
 void audit_init(struct world *world);
 uint64_t audit_next(const struct world *world);
-/* Propose the policy until it is in the log, as node/cluster/audit_policy.c does. */
+/* Propose the policy until it is in the log, as node/cluster/audit.c does. */
 void audit_step(struct world *world);
 /* At the end, when all members agree. */
 void audit_check(struct world *world);

@@ -7,7 +7,7 @@
 
 #include <stddef.h>
 
-#include "storage/keys/keyring.h"
+#include "storage/encryption/keyring.h"
 
 /* Of member @at; kept until keys_close. @dir is where its file is for a moment. */
 struct sr_keyring *keys_of(const char *dir, size_t at);

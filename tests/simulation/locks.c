@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Acquires, holds, and releases the lock. The checker uses only responses and the leases of the
- * model, so it does not depend on how node/api/queue.c keeps its queue.
+ * model, so it does not depend on how node/api/lock/queue.c keeps its queue.
  */
 #include "tests/simulation/locks.h"
 

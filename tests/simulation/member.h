@@ -19,7 +19,7 @@
 #include "proto/command.pb-c.h"
 #include "storage/mvcc/store.h"
 #include "storage/mvcc/view.h"
-#include "storage/state/users.h"
+#include "storage/state/auth/users.h"
 #include "tests/simulation/disk.h"
 #include "tests/simulation/member_api.h"
 #include "tests/simulation/roster.h"

@@ -5,9 +5,9 @@
  */
 #include "tests/simulation/member_api.h"
 
-#include "node/api/internal.h"
-#include "node/api/password_rules.h"
-#include "node/cluster/audit_policy.h"
+#include "node/api/auth/password_rules.h"
+#include "node/api/core/internal.h"
+#include "node/cluster/audit.h"
 #include "proto/level.h"
 #include "tests/simulation/world.h"
 

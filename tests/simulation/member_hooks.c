@@ -7,8 +7,8 @@
  * loop reads state that they change. So a response that combines two such reads can see two points
  * in time.
  */
-#include "storage/keys/seal.h"
-#include "storage/mvcc/leases.h"
+#include "storage/encryption/aead.h"
+#include "storage/mvcc/lease/leases.h"
 #include "tests/simulation/world.h"
 
 #define WRAP(type, name, parameters)                                                               \

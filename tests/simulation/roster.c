@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "proto/command.pb-c.h"
 #include "proto/level.h"
-#include "storage/state/cluster.h"
+#include "storage/state/cluster/cluster.h"
 #include "tests/simulation/world.h"
 
 static uint32_t bit(size_t at)

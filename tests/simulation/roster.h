@@ -2,7 +2,7 @@
  *
  * Members that come and go, in a life that has them: an operator adds machines, promotes learners
  * and removes members through commands of the log, and the links follow the cluster record as
- * node/consensus/record.c has them do it. A machine that was removed does not come back.
+ * node/consensus/membership.c has them do it. A machine that was removed does not come back.
  */
 #ifndef SR_TESTS_SIMULATION_ROSTER_H
 #define SR_TESTS_SIMULATION_ROSTER_H

@@ -11,7 +11,7 @@
 #ifndef SR_TESTS_SIMULATION_USERS_H
 #define SR_TESTS_SIMULATION_USERS_H
 
-#include "storage/state/users.h"
+#include "storage/state/auth/users.h"
 #include "tests/simulation/rights.h"
 #include "tests/simulation/rpc.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "node/cluster/token.h"
+#include "node/cluster/join_token.h"
 #include "proto/command.h"
 #include "tests/simulation/world.h"
 

@@ -1,8 +1,8 @@
 # It needs neither threads nor a loop nor a network: tests and the simulator link it alone.
 strongroom_library(sr_consensus_core
-    SOURCES batch.c boot.c catch_up.c changes.c commits.c configuration.c core.c doubt.c election.c
-        forward.c fsm.c gather.c heap.c leadership.c leases.c log_begin.c marks.c members.c membership.c
+    SOURCES batch.c boot.c catch_up.c config_entries.c commits.c configuration.c core.c log_conflict.c election.c
+        forward.c fsm.c group_commit.c heap.c leadership.c leases.c log_start.c log_samples.c members.c membership.c
         progress.c raft_decode.c raft_decode_append.c raft_encode.c raft_io.c reads.c
         reads_leader.c retention.c rollback.c snapshot_metadata.c snapshots.c space.c task.c
-        unsettled.c
+        unknown_outcome.c
     LINK sr_raftlog sr_state PkgConfig::raft PkgConfig::libuv)

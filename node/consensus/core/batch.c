@@ -13,10 +13,10 @@
  *
  * A new leader begins with an entry of its own, which is empty if nothing waits. When a node
  * applies it, every entry of an earlier term has been applied or never will be. That settles what
- * was lost on its way to the earlier leader (unsettled.c).
+ * was lost on its way to the earlier leader (unknown_outcome.c).
  *
  * While entries_in_flight entries are not yet committed, further commands gather. So load makes
- * entries larger, not more. Under load they also wait a moment for each other (gather.h).
+ * entries larger, not more. Under load they also wait a moment for each other (group_commit.h).
  */
 #include "proto/batch.h"
 #include "base/alloc.h"

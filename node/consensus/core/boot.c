@@ -13,7 +13,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "node/consensus/core/internal.h"
-#include "node/consensus/core/log_begin.h"
+#include "node/consensus/core/log_start.h"
 
 static void configuration_of(const struct sr_core_options *options,
                              struct raft_configuration *ret_conf)

@@ -25,7 +25,7 @@
 #include "node/peer/frame.h"
 #include "proto/api_error.h"
 #include "proto/limits.h"
-#include "storage/mvcc/leases.h"
+#include "storage/mvcc/lease/leases.h"
 #include "storage/raftlog/raftlog.h"
 
 struct sr_core;
@@ -131,7 +131,7 @@ struct sr_core_options {
     bool joins; /* an empty log stays empty until the cluster's leader sends its entries */
     unsigned rollback_timeout_ms; /* see rollback.c; 0: never */
     unsigned election_timeout_ms;
-    unsigned commit_delay_ms; /* see gather.h */
+    unsigned commit_delay_ms; /* see group_commit.h */
     struct sr_raftlog_state log_state;
     uint64_t log_bytes;             /* on disk at open */
     uint64_t log_retention_bytes;   /* see struct sr_consensus_options */
@@ -218,8 +218,8 @@ void sr_core_set_members(struct sr_core *core, const struct sr_core_member *memb
  * sr_core_set_members. */
 void sr_core_set_learned(struct sr_core *core, const uint64_t *members, size_t count);
 void sr_core_step(struct sr_core *core);
-/* After the end of a turn: for how many more commands others wait (gather.h). If that is not 0,
- * another turn is due after sr_core_group_wait_ms at the latest. */
+/* After the end of a turn: for how many more commands others wait (group_commit.h). If that is not
+ * 0, another turn is due after sr_core_group_wait_ms at the latest. */
 size_t sr_core_group_missing(const struct sr_core *core);
 unsigned sr_core_group_wait_ms(const struct sr_core *core);
 

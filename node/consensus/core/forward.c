@@ -11,8 +11,8 @@
  *                                           command: nothing of it will happen
  *
  * The link keeps the order and delivers each frame at most once. So a batch without a reply is
- * still on its way, or was lost with the link. unsettled.c says what becomes of it when the link
- * breaks.
+ * still on its way, or was lost with the link. unknown_outcome.c says what becomes of it when the
+ * link breaks.
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The inside of struct sr_core: the functions that its files call of each other, file by file.
- * parts.h has the structs.
+ * state.h has the structs.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_INTERNAL_H
 #define SR_NODE_CONSENSUS_CORE_INTERNAL_H
 
-#include "node/consensus/core/parts.h"
+#include "node/consensus/core/state.h"
 
 static inline bool sr_core_guard_enabled(const struct sr_core *core, enum sr_core_guard guard)
 {
@@ -120,7 +120,7 @@ void sr_core_applies_close(struct sr_core *core);
 /* How many entries and bytes wait between libraft and the state. */
 void sr_core_backlog(const struct sr_core *core, size_t *ret_entries, size_t *ret_bytes);
 
-/* changes.c */
+/* config_entries.c */
 void sr_core_changes_add(struct sr_core *core, uint64_t index, const void *data, size_t size);
 /* Forget entries from @index on: the log was cut off there. */
 void sr_core_changes_truncate(struct sr_core *core, uint64_t index);
@@ -161,7 +161,7 @@ void sr_core_proposal_reject(struct sr_core *core, struct sr_proposal *proposal,
 
 void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch);
 
-/* unsettled.c */
+/* unknown_outcome.c */
 void sr_core_unknown_outcome_link_lost(struct sr_core *core, uint64_t member);
 void sr_core_unknown_outcome_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
                                      size_t size);
@@ -250,7 +250,7 @@ bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_p
                                     const struct raft_append_entries_result *result);
 void sr_core_commits_step(struct sr_core *core);
 
-/* doubt.c */
+/* log_conflict.c */
 /* Entry @index is committed here, but @peer has it with another term, @term. */
 void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
                             uint64_t term);

@@ -8,9 +8,9 @@
  * from the time at which the client asked.
  *
  * Once the leader has proposed to end a lease, it does not renew it any more in this term. In
- * another term the proposal does nothing (storage/state/lease.c). If it is in the log already, the
- * read index of the later leader lies behind it. So no client hears that a lease lives which is
- * about to end.
+ * another term the proposal does nothing (storage/state/lease/lease.c). If it is in the log
+ * already, the read index of the later leader lies behind it. So no client hears that a lease lives
+ * which is about to end.
  */
 #include <string.h>
 

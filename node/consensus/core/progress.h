@@ -26,7 +26,7 @@ struct sr_member_progress {
     uint64_t snapshot_total; /* 0: it fetches none */
 };
 
-/* The state hash of a member at a replica check (storage/state/cluster.h). */
+/* The state hash of a member at a replica check (storage/state/cluster/cluster.h). */
 struct sr_hash_report {
     uint64_t member;
     uint64_t index;

@@ -32,7 +32,7 @@ static inline void sr_proposal_free(struct sr_proposal *proposal) /* NULL is fin
 /* A question about a lease, and the leader's answer. */
 struct sr_read_lease {
     int64_t id;
-    uint64_t left_ms; /* see sr_lease_remaining_ms in storage/mvcc/leases.h */
+    uint64_t left_ms; /* see sr_lease_remaining_ms in storage/mvcc/lease/leases.h */
 };
 
 /* A linearizable read that needs an index. It can ask the leader about leases, too. */

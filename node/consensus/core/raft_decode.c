@@ -9,7 +9,7 @@
  *
  *   - A vote result when we are no candidate: libraft would read the wrong member of a union.
  *   - Entries that contradict committed ones: libraft would free them twice. Somebody's log is
- *     damaged, ours or the leader's. doubt.c finds out whose.
+ *     damaged, ours or the leader's. log_conflict.c finds out whose.
  *   - Entries beyond what we can apply now: they are cut off. What remains is a heartbeat, and the
  *     leader sends the entries again later.
  *   - Entries that begin before those we have in memory: libraft confuses what it has forgotten

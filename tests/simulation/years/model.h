@@ -6,9 +6,9 @@
 #ifndef SR_TESTS_SIMULATION_YEARS_MODEL_H
 #define SR_TESTS_SIMULATION_YEARS_MODEL_H
 
-#include "storage/backup/plan.h"
-#include "storage/snapshot/changes_format.h"
+#include "storage/backup/restore/plan.h"
 #include "storage/snapshot/format.h"
+#include "storage/snapshot/incremental_format.h"
 #include "tests/unit/node/backup/world.h"
 #include "tests/unit/storage/target/memory_target.h"
 

@@ -16,7 +16,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
-#include "storage/keys/curves.h"
+#include "storage/encryption/curves.h"
 #include "tests/simulation/years/quick.h"
 
 bool quick_has_curves = false;

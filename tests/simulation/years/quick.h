@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "proto/offsite.pb-c.h"
+#include "proto/backup.pb-c.h"
 #include "storage/backup/manifest.h"
 
 /* Curves are the real ones: to be set before anything is signed. */

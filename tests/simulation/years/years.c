@@ -19,7 +19,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "storage/snapshot/changes.h"
+#include "storage/snapshot/incremental.h"
 #include "tests/simulation/years/events.h"
 #include "tests/simulation/years/quick.h"
 

@@ -1,4 +1,4 @@
 # The strongroom command, as a program.
-strongroom_test(client_command test_strongroom.c sr_keys strongroom_options PkgConfig::openssl)
+strongroom_test(client_command test_strongroom.c sr_encryption strongroom_options PkgConfig::openssl)
 target_compile_definitions(test_client_command PRIVATE STRONGROOM="$<TARGET_FILE:strongroom>")
 add_dependencies(test_client_command strongroom)

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "storage/keys/archive_key.h"
+#include "storage/encryption/archive_key.h"
 #include "tests/unit/cmocka.h"
 
 static char dir[256];

@@ -6,8 +6,8 @@
 #define SR_TESTS_STORAGE_ARCHIVE_FIXTURE_H
 
 #include "storage/backup/archive_format.h"
-#include "storage/backup/staging.h"
-#include "storage/snapshot/changes.h"
+#include "storage/backup/restore/staging.h"
+#include "storage/snapshot/incremental.h"
 #include "tests/unit/storage/random_commands.h"
 
 #define ARCHIVE_NEW_CLUSTER (FIXTURE_CLUSTER + 1)

@@ -6,9 +6,9 @@
 #define SR_TESTS_UNIT_STORAGE_AUDIT_COMMANDS_H
 
 #include "storage/audit/export.h"
-#include "storage/audit/keys.h"
-#include "storage/mvcc/audit_table.h"
-#include "storage/state/audit.h"
+#include "storage/audit/key_list.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/audit/audit.h"
 #include "tests/unit/storage/backup_commands.h"
 
 static inline Strongroom__Command *audit_command(Strongroom__V1__AuditChange__ChangeCase kind)

@@ -9,7 +9,7 @@
 #include "tests/unit/storage/cluster_commands.h"
 #include "tests/unit/storage/random_commands.h"
 
-#include "storage/state/backups.h"
+#include "storage/state/backup/backups.h"
 
 enum { FULL = SR_ARCHIVE_FULL, INCREMENTAL = SR_ARCHIVE_INCREMENTAL };
 

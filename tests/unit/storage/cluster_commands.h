@@ -7,7 +7,7 @@
 
 #include "tests/unit/storage/commands.h"
 
-#include "storage/state/cluster.h"
+#include "storage/state/cluster/cluster.h"
 
 static inline char *text_of(const char *text)
 {

@@ -7,7 +7,7 @@
 
 #include "tests/unit/storage/commands.h"
 
-#include "storage/state/users.h"
+#include "storage/state/auth/users.h"
 
 static inline char *name_of(const char *text)
 {

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "storage/mvcc/leases.h"
-#include "storage/state/cluster.h"
+#include "storage/mvcc/lease/leases.h"
+#include "storage/state/cluster/cluster.h"
 
 struct fake_node fake;
 

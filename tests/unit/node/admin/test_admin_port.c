@@ -12,7 +12,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "client/cli/certificate.h"
+#include "client/cli/encryption/certificate.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/node/admin/fakes.h"
 

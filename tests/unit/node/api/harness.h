@@ -16,7 +16,7 @@
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
 #include "proto/rpc.pb-c.h"
-#include "storage/mvcc/leases.h"
+#include "storage/mvcc/lease/leases.h"
 
 #define CLUSTER_ID UINT64_C(0x1122334455667788)
 #define MEMBER_ID  UINT64_C(0xfedcba9876543210)

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/node/backup/world.h"
 
-#include "storage/snapshot/changes.h"
+#include "storage/snapshot/incremental.h"
 
 static void put_some(struct world *world, unsigned count)
 {

@@ -6,7 +6,7 @@
 #include "tests/unit/storage/cluster_commands.h"
 
 #include "node/cluster/controller.h"
-#include "storage/state/backups.h"
+#include "storage/state/backup/backups.h"
 
 enum { CORRUPT = 2 };
 

@@ -14,7 +14,7 @@
 #include "base/alloc.h"
 #include "node/cluster/join.h"
 #include "node/cluster/join_match.h"
-#include "node/cluster/token.h"
+#include "node/cluster/join_token.h"
 #include "node/datadir/joined.h"
 
 /* Two initial members; a place for n3 in zone c with a token; one that etcdctl made, by its

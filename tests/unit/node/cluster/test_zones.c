@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cluster/rules.h"
+#include "node/cluster/safety_rules.h"
 #include "proto/limits.h"
 
 struct drawn {

@@ -13,9 +13,9 @@
 #include "base/alloc.h"
 #include "storage/backup/manifest.h"
 #include "storage/backup/signers.h"
-#include "storage/keys/curves.h"
-#include "storage/keys/signed.h"
-#include "storage/keys/succession.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/rotation_chain.h"
+#include "storage/encryption/signed.h"
 
 #define CLUSTER UINT64_C(0x1234abcd00000001)
 

@@ -9,7 +9,7 @@
 
 #include "storage/etcd/export.h"
 #include "storage/etcd/import.h"
-#include "storage/mvcc/leases.h"
+#include "storage/mvcc/lease/leases.h"
 
 struct file {
     int fd;

@@ -7,9 +7,9 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-#include "storage/keys/name_cipher_impl.h"
-#include "storage/keys/padding.h"
-#include "storage/mvcc/record.h"
+#include "storage/encryption/name_cipher_impl.h"
+#include "storage/encryption/padding.h"
+#include "storage/mvcc/lmdb/record.h"
 #include "storage/raftlog/internal.h"
 
 enum { SHORT_BYTES_MAX = 90 };

@@ -8,8 +8,8 @@
 #include <fcntl.h>
 
 #include "storage/mvcc/event.h"
-#include "storage/mvcc/leases.h"
-#include "storage/mvcc/links.h"
+#include "storage/mvcc/lease/leases.h"
+#include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/scrub.h"
 
 #define PAGE 4096

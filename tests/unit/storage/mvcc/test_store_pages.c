@@ -4,7 +4,7 @@
  * list of free pages. An open refuses, or all that is read is the truth. And the file may end
  * anywhere.
  */
-#include "tests/unit/storage/damage.h"
+#include "tests/unit/storage/corruption.h"
 
 #define PAGE        4096
 #define HEADER      96 /* of a page: header and offsets */

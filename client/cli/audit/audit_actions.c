@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The actions of `strongroom audit`.
+ */
+#include "client/cli/audit/audit_actions.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/rfc3339.h"
+#include "client/cli/commands.h"
+#include "client/cli/output.h"
+
+/* ---- Results ---- */
+
+int audit_fail(const struct audit *audit)
+{
+    const char *hint = NULL;
+    switch (audit->err.status) {
+    case SR_CORRUPT:
+        hint = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
+        break;
+    case SR_NOT_FOUND:
+        hint = audit->log.moved.target_count > 0
+                   ? "check --from, and run it again"
+                   : "set audit.enabled in the configuration; all members need feature level 7";
+        break;
+    case SR_KEY:
+        hint = "add --recovery-key for a key that was in use when these entries were moved";
+        break;
+    case SR_AGAIN:
+        hint = "run it again";
+        break;
+    case SR_REJECTED:
+        hint = audit->remote.hint != NULL ? audit->remote.hint
+                                          : "look at `strongroom status`, and try again";
+        break;
+    default:
+        hint = "check the path, its permissions, and the room on its disk";
+    }
+    return output_failure(audit->command, EXIT_FAILED, hint, "%s", audit->err.text);
+}
+
+/* Print for people what @copy has, and return the same for programs. */
+static json_t *print_copy(const struct sr_audit_copy *copy)
+{
+    const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
+    uint64_t first = checkpoint->prune_record.base.number + 1;
+    char head[SR_AUDIT_LINK_CHARS];
+    char signer[SR_FINGERPRINT_CHARS + 1];
+    char time[SR_RFC3339_CHARS];
+    sr_fingerprint(checkpoint->signer, signer);
+    output_result(NULL,
+                  "%s: entries %" PRIu64 " to %" PRIu64
+                  ", as of %s\n  head       %s\n  signed by  %s\n",
+                  copy->name, first, checkpoint->head.number,
+                  sr_rfc3339_text(checkpoint->message->time_ms, time),
+                  sr_audit_link_text(&checkpoint->head, head), signer);
+    uint64_t moved =
+        sr_audit_proof_lacks_moved(checkpoint) ? first - 1 - checkpoint->expiry.base.number : 0;
+    if (moved > 0) {
+        output_result(NULL, "  moved      %" PRIu64 " earlier entries are at the backup targets\n",
+                      moved);
+    }
+    if (copy->confirmed > 0) {
+        output_result(NULL, "  anchored   up to entry %" PRIu64 "\n", copy->confirmed);
+    }
+    if (copy->confirmed > 0 && copy->confirmed < copy->prune_entry) {
+        output_warning("%s: no anchor confirms its pruning yet: verify with later manifests",
+                       copy->name);
+    }
+    return json_pack("{so? sI sI sI ss ss ss sI}", "source", json_string(copy->name), "moved",
+                     (json_int_t)moved, "first", (json_int_t)first, "last",
+                     (json_int_t)checkpoint->head.number, "time", time, "head", head, "signed_by",
+                     signer, "anchored_until", (json_int_t)copy->confirmed);
+}
+
+static void print_policy(const char *title, const json_t *policy)
+{
+    const json_t *list = json_object_get(policy, "reads");
+    size_t size = json_dumpb(list, NULL, 0, 0);
+    char *reads = sr_zalloc(size + 1);
+    (void)json_dumpb(list, reads, size, 0);
+    if (json_is_true(json_object_get(policy, "enabled"))) {
+        output_result(NULL, "%s: on, kept for %g days, with reads of %s\n", title,
+                      json_number_value(json_object_get(policy, "retention_ms")) / 86400000, reads);
+    } else {
+        output_result(NULL, "%s: off\n", title);
+    }
+    sr_free(reads);
+}
+
+/* ---- Who has signed ---- */
+
+static bool is_signed_by(const struct sr_audit_checkpoint *checkpoint,
+                         const uint8_t key[SR_SIGNING_BYTES])
+{
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    sr_fingerprint(key, fingerprint);
+    return sr_audit_checkpoint_is_signed_by(checkpoint, fingerprint);
+}
+
+/* Why the signer of the file @copy is not to be trusted. NULL: nothing speaks against it. */
+static const char *check_signer_trust(const struct audit *audit, const struct sr_audit_copy *copy)
+{
+    const struct audit_log *log = &audit->log;
+    const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    bool signs_manifests = false;
+    for (size_t at = 0; at < log->signers.size; at += SR_SIGNING_BYTES) {
+        signs_manifests = signs_manifests || is_signed_by(checkpoint, log->signers.data + at);
+    }
+    if (signs_manifests && checkpoint->head.number > log->newest_anchor &&
+        !sr_audit_checkpoint_is_signed_by(checkpoint, log->newest_signer)) {
+        return "it is newer than the manifests, and its signer was replaced before them";
+    }
+    if (audit->signed_by != NULL) {
+        return sr_audit_checkpoint_is_signed_by(checkpoint, audit->signed_by)
+                   ? NULL
+                   : "its signer is not that of --signed-by, nor a successor";
+    }
+    if (last->is_current) {
+        return is_signed_by(&last->checkpoint, checkpoint->signer)
+                   ? NULL
+                   : "these nodes never signed with its key; after a restore, use --signed-by";
+    }
+    output_warning("anybody can have made %s: compare its signer, or use --signed-by", copy->name);
+    return log->signers.size == 0 || signs_manifests
+               ? NULL
+               : "its signer is not that of the manifests, nor a successor";
+}
+
+/* TLS has shown who the nodes are. A file can come from anybody. Files come first. */
+static int check_signers(struct audit *audit)
+{
+    const struct audit_log *log = &audit->log;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    size_t count =
+        audit->file_count == 0 && audit->signed_by != NULL ? log->count : (size_t)audit->file_count;
+    for (size_t i = 0; i < count; i++) {
+        const struct sr_audit_copy *copy = log->copies[i];
+        const char *error = check_signer_trust(audit, copy);
+        if (error != NULL) {
+            return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the proof: foreign: %s", copy->name,
+                              error);
+        }
+        if (last->is_current &&
+            copy->checkpoint.head.number <= last->checkpoint.prune_record.base.number) {
+            return sr_err_set(&audit->err, SR_CORRUPT,
+                              "%s: unanchored: the nodes have pruned all of its entries",
+                              copy->name);
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- Moved entries ---- */
+
+/* Include the entries at the targets of --from, or warn that they are left out. */
+static int cover_moved(struct audit *audit, const char *action)
+{
+    struct audit_log *log = &audit->log;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    for (size_t i = 0; i < audit->from_count; i++) {
+        audit->source.flags.url = audit->from[i];
+        int status = source_open(&audit->source, NULL, &log->moved.targets[i], &audit->err);
+        if (status != SR_OK) {
+            return status;
+        }
+        log->moved.target_count++;
+    }
+    if (audit->from_count > 0) {
+        return audit_log_add_moved(log, &audit->err);
+    }
+    if (sr_audit_proof_lacks_moved(&last->checkpoint)) {
+        output_warning("entries %" PRIu64 " to %" PRIu64
+                       " were moved to the backup targets and are NOT included: run "
+                       "`strongroom audit %s --from URL --recovery-key FILE` to include them",
+                       last->checkpoint.expiry.base.number + 1,
+                       last->checkpoint.prune_record.base.number, action);
+    }
+    return SR_OK;
+}
+
+/* ---- Actions ---- */
+
+int audit_show_status(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = audit_log_add_node(log, &audit->remote, &audit->err);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return audit_fail(audit);
+    }
+    print_policy("audit", log->policy);
+    if (!json_equal(log->policy, log->configured)) {
+        print_policy("in this node's configuration", log->configured);
+    }
+    output_result(json_pack("{sO sO so?}", "policy", log->policy, "configured", log->configured,
+                            "log", status == SR_OK ? print_copy(log->copies[0]) : NULL),
+                  "");
+    return EXIT_DONE;
+}
+
+int audit_apply_policy(struct audit *audit)
+{
+    Strongroom__V1__AuditApplyPolicyRequest request =
+        STRONGROOM__V1__AUDIT_APPLY_POLICY_REQUEST__INIT;
+    return sr_remote_call(&audit->remote, "/strongroom.v1.Audit/ApplyPolicy", REMOTE_CHANGE,
+                          &request.base, &strongroom__v1__audit_apply_policy_response__descriptor,
+                          NULL, &audit->err) == NULL
+               ? sr_remote_fail(&audit->remote, &audit->err)
+               : audit_show_status(audit);
+}
+
+int audit_search(struct audit *audit)
+{
+    int status = audit->file_count > 0
+                     ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
+                     : audit_log_add_node(&audit->log, &audit->remote, &audit->err);
+    status = status == SR_OK ? cover_moved(audit, "search") : status;
+    status = status == SR_OK ? check_signers(audit) : status;
+    if (status == SR_OK) {
+        status = audit_log_search(&audit->log, &audit->query, audit_entry_print, NULL, &audit->err);
+    }
+    return status == SR_OK ? EXIT_DONE : audit_fail(audit);
+}
+
+static int write_block(void *arg, const struct sr_audit_block *block, struct sr_err *err)
+{
+    return sr_audit_export_write(arg, block->bytes, err);
+}
+
+int audit_export(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    struct sr_err *err = &audit->err;
+    const char *path = audit->files[0];
+    if (audit_log_add_node(log, &audit->remote, err) != SR_OK ||
+        cover_moved(audit, "export FILE") != SR_OK) {
+        return audit_fail(audit);
+    }
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "wb");
+    if (file == NULL) {
+        return output_failure(audit->command, EXIT_FAILED,
+                              "name a new file, in a directory that you may write to",
+                              "create %s: %s", path, strerror(errno));
+    }
+    int status = sr_audit_export_write(
+        file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err);
+    status = status == SR_OK ? audit_log_verify(log, write_block, file, err) : status;
+    if (status == SR_OK && (fflush(file) != 0 || fsync(fd) != 0)) {
+        status = sr_err_errno(err, SR_IO, errno, "write %s", path);
+    }
+    (void)fclose(file);
+    if (status != SR_OK) {
+        (void)unlink(path);
+        return audit_fail(audit);
+    }
+    output_result(print_copy(log->copies[0]), "written to %s\n", path);
+    return EXIT_DONE;
+}
+
+int audit_verify(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = SR_OK;
+    for (int i = 0; status == SR_OK && i < audit->file_count; i++) {
+        status = audit_log_add_file(log, audit->files[i], &audit->err);
+        /* Nodes must still have what a file has. Another file may just be older. */
+        struct sr_audit_anchor head = {.time_ms = UINT64_MAX};
+        if (status == SR_OK && audit->with_nodes) {
+            head.link = log->copies[i]->checkpoint.head;
+            sr_buf_append(&log->anchors, &head, sizeof(head));
+        }
+    }
+    if (status == SR_OK && audit->with_nodes) {
+        status = audit_log_add_members(log, &audit->remote, &audit->err);
+    }
+    if (status != SR_OK || cover_moved(audit, "verify") != SR_OK || check_signers(audit) != SR_OK ||
+        audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
+        return audit_fail(audit);
+    }
+    json_t *copies = json_array();
+    for (size_t i = 0; i < log->count; i++) {
+        json_array_append_new(copies, print_copy(log->copies[i]));
+    }
+    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreachable) == 0,
+                            "copies", copies, "not_verified", log->unreachable),
+                  "the audit log is whole in %s\n",
+                  log->count == 1 ? "this copy"
+                                  : "these copies, and they agree where they overlap");
+    int code = EXIT_DONE;
+    for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
+        code = output_failure(
+            audit->command, EXIT_FAILED, "read that member's log, start it, and verify again",
+            "not verified: %s", json_string_value(json_array_get(log->unreachable, i)));
+    }
+    return code;
+}

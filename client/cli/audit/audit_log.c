@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Fetches copies of the audit log from nodes, page by page, and reads exports and manifests.
+ */
+#include "client/cli/audit/audit_log.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <string.h>
+
+#include "base/list.h"
+#include "client/cli/input.h"
+#include "proto/rpc.pb-c.h"
+#include "storage/backup/manifest.h"
+#include "storage/encryption/signed.h"
+
+/* A manifest and a proof may have their times from different nodes. */
+#define CLOCK_SKEW_MS 5000
+
+/* ---- Nodes ---- */
+
+struct node_copy {
+    struct sr_audit_copy copy;
+    struct sr_remote remote;               /* of this node alone */
+    struct sr_reader page;                 /* in its arena */
+    struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
+};
+
+static void *call_node(struct sr_remote *remote, const char *method,
+                       const ProtobufCMessage *request,
+                       const ProtobufCMessageDescriptor *descriptor, struct sr_err *err)
+{
+    enum sr_grpc_code code = SR_GRPC_OK;
+    void *response = sr_remote_call(remote, method, REMOTE_READ, request, descriptor, &code, err);
+    if (response == NULL) {
+        err->status = code == SR_GRPC_DATA_LOSS ? SR_CORRUPT
+                      : code == SR_GRPC_ABORTED ? SR_AGAIN
+                                                : SR_REJECTED;
+    }
+    return response;
+}
+
+static const Strongroom__V1__AuditStatusResponse *ask_status(struct sr_remote *remote,
+                                                             struct sr_err *err)
+{
+    Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
+    return call_node(remote, "/strongroom.v1.Audit/Status", &request.base,
+                     &strongroom__v1__audit_status_response__descriptor, err);
+}
+
+/* Find the entries that were moved since the node gave its proof. SR_AGAIN: there are none. */
+static int find_newly_moved(struct node_copy *node, struct sr_err *err)
+{
+    const Strongroom__V1__AuditStatusResponse *response = ask_status(&node->remote, err);
+    uint64_t at = node->copy.at.number;
+    struct sr_audit_checkpoint now = {0};
+    int status = response == NULL
+                     ? err->status
+                     : sr_audit_checkpoint_open(
+                           (struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
+                           &now, err);
+    if (status == SR_OK) {
+        status = now.expiry.base.number <= at && at < now.prune_record.base.number
+                     ? sr_audit_segments_find(node->moved, at, &now.prune_record.base, err)
+                     : sr_err_set(err, SR_AGAIN, "the node no longer gives the next entry");
+    }
+    sr_audit_checkpoint_close(&now);
+    return status;
+}
+
+static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, struct sr_err *err)
+{
+    const struct sr_audit_copy *copy = &node->copy;
+    if (sr_reader_left(&node->page) == 0) {
+        Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
+        request.after = copy->at.number;
+        sr_arena_reset(&node->remote.arena);
+        const Strongroom__V1__AuditReadResponse *response =
+            call_node(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
+                      &strongroom__v1__audit_read_response__descriptor, err);
+        if (response == NULL) {
+            return err->status;
+        }
+        node->page = sr_reader_of(response->blocks.data, response->blocks.len);
+    }
+    return sr_audit_block_read(&node->page, ret)
+               ? SR_OK
+               : sr_audit_corrupt(err, copy->at.number + 1, "truncated: the node does not give it");
+}
+
+static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *ret,
+                           struct sr_err *err)
+{
+    struct node_copy *node = sr_container(copy, struct node_copy, copy);
+    if (node->moved == NULL || copy->at.number >= node->moved->until) {
+        int status = next_in_database(node, ret, err);
+        if (status != SR_AGAIN || node->moved == NULL) {
+            return status;
+        }
+        if (find_newly_moved(node, err) != SR_OK) {
+            return err->status;
+        }
+    }
+    return sr_audit_segments_next(node->moved, copy->at.number, ret, err);
+}
+
+int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
+{
+    struct sr_audit_copy *copy = log->copies[log->count - 1];
+    struct sr_audit_link until = copy->checkpoint.prune_record.base;
+    sr_container(copy, struct node_copy, copy)->moved = &log->moved;
+    copy->checkpoint.prune_record = copy->checkpoint.expiry;
+    return sr_audit_segments_find(&log->moved, copy->checkpoint.prune_record.base.number, &until,
+                                  err);
+}
+
+static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
+{
+    json_t *reads = json_array();
+    for (size_t i = 0; policy != NULL && i < policy->n_read_prefixes; i++) {
+        json_array_append_new(reads, json_string(policy->read_prefixes[i]));
+    }
+    bool is_on = policy != NULL && policy->enabled;
+    return json_pack("{sb so sI}", "enabled", is_on, "reads", reads, "retention_ms",
+                     is_on ? (json_int_t)policy->retention_ms : 0);
+}
+
+static int fail_too_many_copies(struct sr_err *err)
+{
+    return sr_err_set(err, SR_LIMIT, "more than %d copies", AUDIT_COPIES_MAX);
+}
+
+int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
+{
+    const Strongroom__V1__AuditStatusResponse *response = ask_status(remote, err);
+    if (response == NULL || log->count == AUDIT_COPIES_MAX) {
+        return response == NULL ? err->status : fail_too_many_copies(err);
+    }
+    if (log->policy == NULL) {
+        log->policy = policy_json(response->policy);
+        log->configured = policy_json(response->configured);
+        sr_buf_append(&log->checkpoint, response->checkpoint.data, response->checkpoint.len);
+    }
+    if (response->checkpoint.len == 0) {
+        return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log", remote->last_endpoint);
+    }
+    struct node_copy *node = sr_zalloc(sizeof(*node));
+    sr_remote_open_like(&node->remote, remote);
+    sr_remote_redirect(&node->remote, &remote->client_url, 1);
+    node->copy.name = node->remote.endpoints[0];
+    node->copy.next = read_node_block;
+    node->copy.is_current = true;
+    log->copies[log->count++] = &node->copy;
+    return sr_audit_checkpoint_open(
+        (struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
+        &node->copy.checkpoint, err);
+}
+
+int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    const Etcdserverpb__MemberListResponse *response =
+        call_node(remote, "/etcdserverpb.Cluster/MemberList", &request.base,
+                  &etcdserverpb__member_list_response__descriptor, err);
+    size_t before = log->count;
+    int status =
+        response == NULL ? err->status : sr_err_set(err, SR_REJECTED, "no member has an address");
+    log->unreachable = json_array();
+    for (size_t i = 0; response != NULL && status != SR_CORRUPT && i < response->n_members; i++) {
+        const Etcdserverpb__Member *member = response->members[i];
+        struct sr_remote one = {0};
+        if (member->n_clienturls == 0) {
+            continue; /* it has never started */
+        }
+        sr_remote_open_like(&one, remote);
+        sr_remote_redirect(&one, member->clienturls, member->n_clienturls);
+        status = audit_log_add_node(log, &one, err);
+        if (status != SR_OK) {
+            json_array_append_new(log->unreachable,
+                                  json_sprintf("%s: %s", member->name, err->text));
+            remote->hint = one.hint;
+        }
+        sr_remote_close(&one);
+    }
+    return status != SR_CORRUPT && log->count > before ? SR_OK : status;
+}
+
+/* ---- Files ---- */
+
+int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *err)
+{
+    if (log->count == AUDIT_COPIES_MAX) {
+        return fail_too_many_copies(err);
+    }
+    FILE *file = fopen(path, "rbe");
+    if (file == NULL) {
+        return sr_err_set(err, SR_IO, "open %s: %s", path, strerror(errno));
+    }
+    struct sr_audit_export *export = sr_zalloc(sizeof(*export));
+    log->copies[log->count++] = &export->copy;
+    return sr_audit_export_open(file, path, export, err);
+}
+
+static int add_manifest(struct audit_log *log, const char *path, struct sr_err *err)
+{
+    struct sr_buf file = {0};
+    struct sr_manifest *manifest = NULL;
+    int status = input_read(path, SR_SIGNED_BYTES_MAX, &file, err);
+    if (status == SR_OK) {
+        status = sr_manifest_open((struct sr_bytes){file.data, file.size},
+                                  &(struct sr_manifest_expect){0}, &manifest, err);
+    }
+    if (status == SR_OK && manifest->body->audit_until > 0) {
+        struct sr_audit_anchor anchor = {.link.number = manifest->body->audit_until,
+                                         .time_ms = manifest->body->finished_ms + CLOCK_SKEW_MS};
+        memcpy(anchor.link.hash, manifest->body->audit_hash.data, SR_AUDIT_HASH_BYTES);
+        sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
+        if (anchor.link.number > log->newest_anchor) {
+            log->newest_anchor = anchor.link.number;
+            sr_fingerprint(manifest->public_key, log->newest_signer);
+        }
+        if (log->signers.size == 0 || memmem(log->signers.data, log->signers.size,
+                                             manifest->public_key, SR_SIGNING_BYTES) == NULL) {
+            sr_buf_append(&log->signers, manifest->public_key, SR_SIGNING_BYTES);
+        }
+    }
+    sr_manifest_free(manifest);
+    sr_buf_close(&file);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
+}
+
+int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *err)
+{
+    FTS *walk = fts_open((char *[]){path, NULL}, FTS_LOGICAL, NULL);
+    const FTSENT *found = NULL;
+    size_t before = log->anchors.size;
+    int status = SR_OK;
+    if (walk == NULL) {
+        return sr_err_errno(err, SR_IO, errno, "open %s", path);
+    }
+    while (status == SR_OK && (found = fts_read(walk)) != NULL) {
+        const char *end = strrchr(found->fts_name, '.');
+        if (found->fts_info == FTS_DNR) {
+            status = sr_err_errno(err, SR_IO, found->fts_errno, "read %s", found->fts_path);
+        } else if (found->fts_info == FTS_F &&
+                   (found->fts_level == 0 || (end != NULL && strcmp(end, ".srm") == 0))) {
+            status = add_manifest(log, found->fts_path, err);
+        }
+    }
+    (void)fts_close(walk);
+    return status == SR_OK && log->anchors.size == before
+               ? sr_err_set(err, SR_INVALID,
+                            "%s: there is no manifest with a head of the audit log", path)
+               : status;
+}
+
+/* ---- All of them ---- */
+
+int audit_log_verify(struct audit_log *log,
+                     int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err),
+                     void *arg, struct sr_err *err)
+{
+    struct sr_audit_check check = {.copies = log->copies,
+                                   .copy_count = log->count,
+                                   .anchors = (void *)log->anchors.data,
+                                   .anchor_count =
+                                       log->anchors.size / sizeof(struct sr_audit_anchor),
+                                   .each = each,
+                                   .arg = arg};
+    return sr_audit_verify(&check, err);
+}
+
+void audit_log_close(struct audit_log *log)
+{
+    for (size_t i = 0; i < log->count; i++) {
+        struct sr_audit_copy *copy = log->copies[i]; /* the first member of either */
+        if (copy->next == read_node_block) {
+            sr_audit_checkpoint_close(&copy->checkpoint);
+            sr_remote_close(&sr_container(copy, struct node_copy, copy)->remote);
+        } else {
+            sr_audit_export_close(sr_container(copy, struct sr_audit_export, copy));
+        }
+        sr_free(copy);
+    }
+    sr_audit_segments_close(&log->moved);
+    sr_buf_close(&log->anchors);
+    sr_buf_close(&log->signers);
+    sr_buf_close(&log->checkpoint);
+    json_decref(log->policy);
+    json_decref(log->configured);
+    json_decref(log->unreachable);
+}

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What `strongroom evidence` says of who gets in: by certificate, and by role.
+ */
+#include <string.h>
+
+#include "client/cli/audit/report.h"
+#include "client/cli/auth/auth.h"
+#include "proto/node.pb-c.h"
+
+/* A certificate that ends sooner needs attention. */
+#define CERTIFICATE_DAYS_MIN 14
+
+/* ---- Users ---- */
+
+static void add_permission(json_t *rows, const char *user, const char *role,
+                           const Authpb__Permission *permission)
+{
+    const char *range = auth_kind_of_range(permission);
+    report_add_row(rows, "{so so ss ss so so}", "user", report_json_text(user), "role",
+                   report_json_text(role), "access", auth_access_name(permission), "range", range,
+                   "key", report_json_bytes(permission->key.data, permission->key.len), "end",
+                   strcmp(range, "end") == 0
+                       ? report_json_bytes(permission->range_end.data, permission->range_end.len)
+                       : json_null());
+}
+
+static void add_role(struct report *report, json_t *rows, const char *user, char *role)
+{
+    if (strcmp(role, "root") == 0) {
+        report_add_row(rows, "{so ss ss ss}", "user", report_json_text(user), "role", role,
+                       "access", "readwrite", "range", "all");
+        return;
+    }
+    Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    request.role = role;
+    const Etcdserverpb__AuthRoleGetResponse *response =
+        report_call(report, AUTH_SERVICE "RoleGet", &request.base,
+                    &etcdserverpb__auth_role_get_response__descriptor);
+    for (size_t i = 0; response != NULL && i < response->n_perm; i++) {
+        add_permission(rows, user, role, response->perm[i]);
+    }
+}
+
+/* False: the cluster did not tell. */
+static bool add_user(struct report *report, json_t *rows, char *user)
+{
+    Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    request.name = user;
+    const Etcdserverpb__AuthUserGetResponse *response =
+        report_call(report, AUTH_SERVICE "UserGet", &request.base,
+                    &etcdserverpb__auth_user_get_response__descriptor);
+    for (size_t i = 0; response != NULL && i < response->n_roles; i++) {
+        add_role(report, rows, user, response->roles[i]);
+    }
+    return response != NULL;
+}
+
+void report_permissions(struct report *report)
+{
+    const Etcdserverpb__AuthStatusResponse *status = report_call(
+        report, AUTH_SERVICE "AuthStatus", NULL, &etcdserverpb__auth_status_response__descriptor);
+    if (status != NULL && !status->enabled) {
+        report_add_finding(
+            report, REPORT_ATTENTION,
+            "Authentication is off: every client certificate may read and write everything.");
+        return;
+    }
+    const Etcdserverpb__AuthUserListResponse *users =
+        status == NULL ? NULL
+                       : report_call(report, AUTH_SERVICE "UserList", NULL,
+                                     &etcdserverpb__auth_user_list_response__descriptor);
+    if (users == NULL) {
+        return;
+    }
+    report_add_finding(
+        report, REPORT_OK,
+        "Authentication is on. A certificate with a user's name is that user, so whoever "
+        "has the key of the CA can be anybody.");
+    json_t *rows =
+        report_add_table(report, "Permissions",
+                         "for u in $(strongroom user list); do echo $u; for r in $(strongroom user "
+                         "get $u); do [ $r = root ] || strongroom role get $r; done; done");
+    for (size_t i = 0; i < users->n_users && add_user(report, rows, users->users[i]); i++) {
+    }
+}
+
+/* ---- TLS ---- */
+
+struct tls_tables {
+    json_t *ports;
+    json_t *certificates;
+    json_t *lists;
+};
+
+/* The same certificate serves several ports and members. It gets one row. */
+static void add_certificate(struct report *report, json_t *rows, const char *use,
+                            const Strongroom__V1__TlsCertificate *certificate)
+{
+    uint64_t expires_ms = (uint64_t)certificate->not_after * 1000;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        if (strcmp(json_string_value(json_object_get(row, "sha256")), certificate->sha256) == 0) {
+            json_array_append_new(json_object_get(row, "used"), report_json_text(use));
+            return;
+        }
+    }
+    report_add_row(rows, "{so so so s[o] so}", "subject", report_json_text(certificate->subject),
+                   "issuer", report_json_text(certificate->issuer), "ends",
+                   report_json_time(expires_ms), "used", report_json_text(use), "sha256",
+                   report_json_text(certificate->sha256));
+    uint64_t quarter_ms = (uint64_t)(certificate->not_after - certificate->not_before) * 250;
+    if (expires_ms < report->now_ms + CERTIFICATE_DAYS_MIN * REPORT_DAY_MS &&
+        expires_ms < report->now_ms + quarter_ms) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "The certificate %s has less than %d days left.", certificate->subject,
+                           CERTIFICATE_DAYS_MIN);
+    }
+}
+
+static void add_port(struct report *report, const struct tls_tables *tables, const char *member,
+                     const Strongroom__V1__TlsPort *port)
+{
+    char name[OUTPUT_CELL_BYTES];
+    char trust[sizeof(name) + sizeof("CA of ")];
+    (void)snprintf(name, sizeof(name), "%s %s", member, port->name);
+    (void)snprintf(trust, sizeof(trust), "CA of %s", name);
+    report_add_row(tables->ports, "{so so so so}", "port", report_json_text(name), "address",
+                   report_json_text(port->listen), "versions",
+                   port->n_versions > 0 ? report_json_texts(port->versions, port->n_versions)
+                                        : json_pack("[s]", "no TLS"),
+                   "suites", report_json_texts(port->suites, port->n_suites));
+    if (port->client_certificate_optional) {
+        report_add_finding(
+            report, REPORT_ATTENTION,
+            "%s accepts clients with a password and no certificate. Restrict which hosts "
+            "can reach its client port.",
+            member);
+    }
+    for (size_t i = 0; i < port->n_chain; i++) {
+        add_certificate(report, tables->certificates, name, port->chain[i]);
+    }
+    for (size_t i = 0; i < port->n_cas; i++) {
+        add_certificate(report, tables->certificates, trust, port->cas[i]);
+    }
+    for (size_t i = 0; i < port->n_revocation_lists; i++) {
+        const Strongroom__V1__TlsRevocationList *list = port->revocation_lists[i];
+        uint64_t expires_ms = (uint64_t)list->next_update * 1000;
+        report_add_row(tables->lists, "{so so sI so}", "port", report_json_text(name), "issuer",
+                       report_json_text(list->issuer), "revoked", (json_int_t)list->revoked, "ends",
+                       report_json_time(expires_ms));
+        if (expires_ms != 0 && expires_ms < report->now_ms) {
+            report_add_finding(report, REPORT_ATTENTION, "A revocation list of %s has expired.",
+                               name);
+        }
+    }
+}
+
+void report_tls(struct report *report)
+{
+    struct tls_tables tables;
+    tables.ports = report_add_table(
+        report, "Ports",
+        "openssl s_client -connect $ADDRESS -alpn h2,strongroom-peer,http/1.1 -brief </dev/null");
+    tables.certificates = report_add_table(
+        report, "Certificates",
+        "openssl x509 -in $FILE -noout -subject -issuer -enddate -fingerprint -sha256");
+    tables.lists =
+        report_add_table(report, "Revocation lists", "openssl crl -in $FILE -noout -text");
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Strongroom__V1__TlsStatusResponse *status =
+            report_call_member(report, i, "/strongroom.v1.Node/TlsStatus",
+                               &strongroom__v1__tls_status_response__descriptor);
+        for (size_t k = 0; status != NULL && k < status->n_ports; k++) {
+            add_port(report, &tables, member_name(report->members->members[i]), status->ports[k]);
+        }
+    }
+}

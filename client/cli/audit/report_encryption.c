@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What `strongroom evidence` says of keys: which ones open what, their age, and those of subjects.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "client/cli/audit/report.h"
+#include "client/cli/erasure/erase_print.h"
+#include "proto/encryption.pb-c.h"
+#include "proto/erasure.pb-c.h"
+
+typedef void key_row(struct report *report, json_t *rows, const char *member,
+                     const Strongroom__V1__Key *key);
+
+static void list_keys(struct report *report, const char *title, key_row *add)
+{
+    json_t *rows = report_add_table(report, title, "strongroom key list");
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Strongroom__V1__KeyListResponse *list =
+            report_call_member(report, i, "/strongroom.v1.Encryption/List",
+                               &strongroom__v1__key_list_response__descriptor);
+        for (size_t k = 0; list != NULL && k < list->n_keys; k++) {
+            add(report, rows, list->node, list->keys[k]);
+        }
+    }
+}
+
+static void add_decryption_key(struct report *report, json_t *rows, const char *member,
+                               const Strongroom__V1__Key *key)
+{
+    bool is_master = strcmp(key->kind, "master") == 0;
+    if (is_master || strcmp(key->kind, "recovery") == 0) {
+        report_add_row(rows, "{so ss so so so}", "member", report_json_text(member), "opens",
+                       is_master ? "its disk" : "its backups", "key", report_json_text(key->kind),
+                       "fingerprint", report_json_text(key->fingerprint), "source",
+                       report_json_text(key->source));
+    }
+    bool is_command = is_master && strcmp(key->source, "kek_command") == 0;
+    if (is_command && report->key_service != NULL) {
+        report_add_finding(
+            report, REPORT_OK,
+            "The master key of %s comes from a command. The operator states, and this "
+            "page has not checked, that it asks: %s",
+            member, report->key_service);
+    } else if (is_command) {
+        report_add_finding(
+            report, REPORT_UNKNOWN,
+            "The master key of %s comes from a command. This page cannot see where that "
+            "gets it. If it is a key service, name that with --key-service.",
+            member);
+    } else if (is_master) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "The master key of %s is on its machine. Show that it cannot be stolen "
+                           "together with the data.",
+                           member);
+    }
+}
+
+void report_encryption(struct report *report)
+{
+    report_add_finding(
+        report, REPORT_OK,
+        "Without the keys below, yes. Values, names of keys and logs are encrypted with AES-256, "
+        "on disks and in backups. There is no setting that turns this off. "
+        "Numbers and sizes of records show. A disk with its master key also opens the backups.");
+    list_keys(report, "Keys that open them", add_decryption_key);
+}
+
+static void add_age(struct report *report, json_t *rows, const char *member,
+                    const Strongroom__V1__Key *key)
+{
+    report_add_row(rows, "{so so so so so so}", "member", report_json_text(member), "key",
+                   report_json_text(key->kind), "fingerprint", report_json_text(key->fingerprint),
+                   "state", report_json_text(key->state), "since",
+                   report_json_time(key->created_ms), "due", report_json_time(key->due_ms));
+    if (*key->blocked_reason != 0) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "The change of the %s key of %s does not go on: %s", key->kind, member,
+                           key->blocked_reason);
+    } else if (key->due_ms != 0 && key->due_ms < report->now_ms) {
+        report_add_finding(report, REPORT_ATTENTION, "The %s key of %s is overdue.", key->kind,
+                           member);
+    }
+}
+
+void report_key_rotation(struct report *report)
+{
+    list_keys(report, "Keys", add_age);
+    report_check_audit_coverage(report);
+    report_add_audit_entries(report, REPORT_TOPIC_NODE_KEYS);
+    report_add_audit_entries(report, REPORT_TOPIC_BACKUP_SECRET);
+}
+
+static void list_hidden(struct report *report, const Strongroom__ErasureState *state)
+{
+    if (state->n_hidden == 0) {
+        return;
+    }
+    json_t *rows =
+        report_add_table(report, "Erasures in their grace period", "strongroom erase --status");
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        const Strongroom__HiddenSubject *hidden = state->hidden[i];
+        report_add_row(rows, "{so so so so}", "subject",
+                       report_json_bytes(hidden->subject.data, hidden->subject.len), "requester",
+                       report_json_text(hidden->requester), "requested",
+                       report_json_time(hidden->time_ms), "due", report_json_time(hidden->due_ms));
+    }
+    report_add_finding(
+        report, REPORT_ATTENTION,
+        "Erasures in their grace period: %zu. These subjects are hidden, but their keys "
+        "still exist.",
+        state->n_hidden);
+}
+
+static void list_readable(struct report *report,
+                          const Strongroom__V1__ErasureStatusResponse *status)
+{
+    if (status->state->legacy != NULL && status->state->n_previous_clusters > 0) {
+        report_add_finding(
+            report, REPORT_UNKNOWN,
+            "Backups of the cluster that this one was restored from may hold readable values "
+            "of erased subjects. This page cannot see them.");
+    }
+    if (status->n_readable_backups == 0) {
+        return;
+    }
+    json_t *rows =
+        report_add_table(report, "Backups with readable copies", "strongroom erase --status");
+    for (size_t i = 0; i < status->n_readable_backups; i++) {
+        const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
+        report_add_row(rows, "{so ss so sI so}", "target", report_json_text(backup->target), "type",
+                       backup->sequence != 0 ? "full" : "incremental", "sequence",
+                       backup->sequence != 0 ? json_integer((json_int_t)backup->sequence)
+                                             : json_null(),
+                       "revision", (json_int_t)backup->revision, "expires",
+                       report_json_time(backup->expires_ms));
+    }
+    char date[SR_RFC3339_CHARS];
+    report_add_finding(
+        report, REPORT_ATTENTION,
+        "A recovery key may still read values of erased subjects that were written before their "
+        "pattern. The last backup with such values expires by %s.",
+        sr_rfc3339_text(erase_last_expiry_ms(status), date));
+}
+
+void report_erasure(struct report *report)
+{
+    const Strongroom__V1__ErasureStatusResponse *status =
+        report_call(report, "/strongroom.v1.Erasure/Status", NULL,
+                    &strongroom__v1__erasure_status_response__descriptor);
+    if (status == NULL) {
+        return;
+    }
+    const Strongroom__ErasureState *state = status->state;
+    if (state == NULL || state->n_patterns == 0) {
+        report_add_finding(
+            report, REPORT_ATTENTION,
+            "No subjects are named. A deleted record stays in backups until they expire.");
+        return;
+    }
+    report_add_row(report_add_table(report, "Subjects", "strongroom erase --status"), "{sI sI sI}",
+                   "with_a_key", (json_int_t)status->subjects, "erasures",
+                   (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
+    if (state->completed < state->erasures) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "Erasures that are not complete: %" PRIu64
+                           ". The command says who may still have their keys.",
+                           state->erasures - state->completed);
+    }
+    list_hidden(report, state);
+    list_readable(report, status);
+    report_check_audit_coverage(report);
+    report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
+}

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Prints the evidence for people. Clients have chosen many of its texts, so every one is escaped,
+ * and the page allows no script.
+ */
+#include <string.h>
+
+#include "client/cli/audit/report.h"
+
+#define SHORT_CELL_BYTES 24 /* a time fits; what is longer may be broken anywhere */
+
+/* What stands before and after each kind of thing. */
+struct markup {
+    bool is_html;
+    const char *title[2], *question[2], *line[2], *command[2], *caption[2];
+};
+
+static const struct markup html = {true,
+                                   {"<h1>", "</h1>\n"},
+                                   {"<h2>", "</h2>\n"},
+                                   {"<p>", "</p>\n"},
+                                   {"<p><code>", "</code></p>\n"},
+                                   {"<h3>", "</h3>\n"}};
+static const struct markup plain = {false,      {"", "\n"},   {"\n== ", "\n"},
+                                    {"", "\n"}, {"$ ", "\n"}, {"\n", "\n"}};
+
+static const char page_head[] =
+    "<!DOCTYPE html>\n<html lang=en><meta charset=utf-8><title>Strongroom: evidence</title>\n"
+    "<meta name=viewport content='width=device-width,initial-scale=1'>\n"
+    "<meta http-equiv=Content-Security-Policy content=\"default-src 'none';style-src "
+    "'unsafe-inline'\">\n"
+    "<style>:root{color-scheme:light dark}\n"
+    "body{font:15px/1.4 system-ui,sans-serif;max-width:78em;margin:auto;padding:1em}\n"
+    "h2{margin:1.4em 0 .3em;border-top:1px solid #888;padding-top:.7em;font-size:1.25em}\n"
+    "h3{margin:.9em 0 0;font-size:1em}p{margin:.3em 0}div{overflow-x:auto}\n"
+    "table{border-collapse:collapse;font-size:.87em}th{background:#8882}\n"
+    "th,td{border:1px solid #8886;padding:.2em .5em;text-align:left;vertical-align:top}\n"
+    ".long{overflow-wrap:anywhere;min-width:6em}\n"
+    "b{font-size:13px;padding:.1em .5em;border-radius:.3em;color:#fff;background:#555}\n"
+    ".ok{background:#17672e}.attention{background:#a8260f}\n"
+    "@media print{td,.long{overflow-wrap:anywhere;min-width:0}\n"
+    "b{color:#000;background:none!important;border:1px "
+    "solid}}\n"
+    "</style>\n";
+
+/* Append @value as people read it. */
+static void format_value(json_t *value, struct sr_buf *out)
+{
+    char number[24];
+    const char *text = json_is_true(value) ? "yes" : json_is_false(value) ? "no" : "";
+    const char *name = NULL;
+    json_t *field = NULL;
+    size_t before = out->size;
+    if (json_is_integer(value)) {
+        (void)snprintf(number, sizeof(number), "%lld", json_integer_value(value));
+        text = number;
+    }
+    sr_buf_append(out, text, strlen(text));
+    sr_buf_append(out, json_string_value(value), json_string_length(value));
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        sr_buf_append(out, ", ", i > 0 ? 2 : 0);
+        format_value(json_array_get(value, i), out);
+    }
+    json_object_foreach (value, name, field) {
+        sr_buf_append(out, " ", out->size > before ? 1 : 0);
+        sr_buf_append(out, name, strlen(name));
+        sr_buf_append_u8(out, '=');
+        format_value(field, out);
+    }
+}
+
+static void print_bytes(const struct markup *markup, struct strongroom_bytes text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        printf(markup->is_html && strchr("<>&\"'", text.data[i]) != NULL ? "&#%d;" : "%c",
+               text.data[i]);
+    }
+}
+
+/* Print the text @name of @object, which has no control characters, after its verdict if any. */
+static void print_field(const struct markup *markup, const char *const tags[2],
+                        const json_t *object, const char *name)
+{
+    const char *result = json_string_value(json_object_get(object, "verdict"));
+    fputs(tags[0], stdout);
+    if (result != NULL && (tags == markup->question || strcmp(result, "ok") != 0)) {
+        printf(markup->is_html ? "<b class=%1$s>%1$s</b> " : "[%1$s] ", result);
+    }
+    print_bytes(markup, strongroom_text(json_string_value(json_object_get(object, name))));
+    fputs(tags[1], stdout);
+}
+
+/* The names that any of @rows has. Returns how many. */
+static size_t find_columns(const json_t *rows, const char *ret[OUTPUT_COLUMNS_MAX])
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_object_foreach (json_array_get(rows, i), name, value) {
+            size_t at = 0;
+            while (at < count && strcmp(ret[at], name) != 0) {
+                at++;
+            }
+            if (at == count && count < OUTPUT_COLUMNS_MAX) {
+                ret[count++] = name;
+            }
+        }
+    }
+    return count;
+}
+
+static void print_html_rows(const json_t *rows, const char *const *columns, size_t count)
+{
+    fputs("<div tabindex=0><table>\n<tr>", stdout);
+    for (size_t k = 0; k < count; k++) {
+        fputs("<th scope=col>", stdout);
+        for (const char *at = columns[k]; *at != 0; at++) {
+            putchar(*at == '_' ? ' ' : *at);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(rows) * count; i++) {
+        struct sr_buf cell = {0};
+        struct sr_buf escaped = {0};
+        format_value(json_object_get(json_array_get(rows, i / count), columns[i % count]), &cell);
+        text_escape(text_of(&cell), false, &escaped);
+        fputs(i % count == 0 ? "\n<tr>" : "", stdout);
+        fputs(cell.size > SHORT_CELL_BYTES ? "<td class=long>" : "<td>", stdout);
+        print_bytes(&html, text_of(&escaped));
+        sr_buf_close(&cell);
+        sr_buf_close(&escaped);
+    }
+    puts("\n</table></div>");
+}
+
+static void print_plain_rows(const json_t *rows, const char *const *columns, size_t count)
+{
+    struct output_table table = {0};
+    output_table_open(&table, columns, count);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        output_table_row(&table);
+        for (size_t k = 0; k < count; k++) {
+            struct sr_buf cell = {0};
+            format_value(json_object_get(json_array_get(rows, i), columns[k]), &cell);
+            output_table_add(&table, k, text_of(&cell));
+            sr_buf_close(&cell);
+        }
+    }
+    output_table_close(&table);
+}
+
+static void print_table(const struct markup *markup, const json_t *table)
+{
+    const json_t *rows = json_object_get(table, "rows");
+    const char *columns[OUTPUT_COLUMNS_MAX];
+    size_t count = find_columns(rows, columns);
+    print_field(markup, markup->caption, table, "title");
+    print_field(markup, markup->command, table, "command");
+    if (count == 0) {
+        printf("%sNone.%s", markup->line[0], markup->line[1]);
+    } else {
+        (markup->is_html ? print_html_rows : print_plain_rows)(rows, columns, count);
+    }
+}
+
+static void print_answers(const struct markup *markup, json_t *document)
+{
+    const char *name = NULL;
+    json_t *item = NULL;
+    json_t *answer = NULL;
+    size_t i = 0;
+    size_t k = 0;
+    printf("%sStrongroom: evidence%s", markup->title[0], markup->title[1]);
+    json_object_foreach (document, name, item) {
+        if (json_is_string(item)) {
+            printf("%s%s: ", markup->line[0], name);
+            print_field(markup, (const char *[]){"", markup->line[1]}, document, name);
+        }
+    }
+    json_array_foreach (json_object_get(document, "answers"), i, answer) {
+        print_field(markup, markup->question, answer, "question");
+        json_array_foreach (json_object_get(answer, "findings"), k, item) {
+            print_field(markup, markup->line, item, "text");
+        }
+        json_array_foreach (json_object_get(answer, "tables"), k, item) {
+            print_table(markup, item);
+        }
+    }
+}
+
+void report_print_html(json_t *document)
+{
+    fputs(page_head, stdout);
+    print_answers(&html, document);
+}
+
+void report_print_text(json_t *document)
+{
+    print_answers(&plain, document);
+}

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What `strongroom evidence` says of losses: of a zone, and of the whole cluster.
+ */
+#include <string.h>
+
+#include "client/cli/audit/report.h"
+
+/* A restore test that is older needs attention. */
+#define RESTORE_TEST_DAYS_MAX 7
+
+/* The backup at @target that was tested last, with the result @passed; or NULL. */
+static const Strongroom__BackupEntry *last_test(const Strongroom__BackupCatalog *catalog,
+                                                const char *target, bool passed)
+{
+    const Strongroom__BackupEntry *last = NULL;
+    for (size_t i = 0; catalog != NULL && i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        if (strcmp(entry->target, target) == 0 && entry->test_passed == passed &&
+            entry->tested_ms > (last != NULL ? last->tested_ms : 0)) {
+            last = entry;
+        }
+    }
+    return last;
+}
+
+static void add_target(struct report *report, json_t *rows,
+                       const Strongroom__BackupCatalog *catalog,
+                       const Strongroom__V1__BackupTarget *target)
+{
+    const Strongroom__BackupEntry *success = last_test(catalog, target->name, true);
+    const Strongroom__BackupEntry *failure = last_test(catalog, target->name, false);
+    if (failure != NULL && (success == NULL || failure->tested_ms > success->tested_ms)) {
+        report_add_finding(report, REPORT_ATTENTION, "The last restore test at %s failed: %s",
+                           target->name, failure->test_failure);
+    }
+    if (success == NULL ||
+        success->tested_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "No restore from %s was proven in the last %d days.", target->name,
+                           RESTORE_TEST_DAYS_MAX);
+    } else if (success->missing_ms != 0) {
+        report_add_finding(report, REPORT_ATTENTION, "The proven backup is missing at %s.",
+                           target->name);
+    }
+    if (success != NULL) {
+        report_add_row(rows, "{so so sI sI sI so so}", "target", report_json_text(target->name),
+                       "proven", report_json_time(success->tested_ms), "took_ms",
+                       (json_int_t)success->test_duration_ms, "revision",
+                       (json_int_t)success->revision, "bytes", (json_int_t)success->size,
+                       "locked_until", report_json_time(success->locked_until_ms),
+                       "restorable_until", report_json_time(target->restorable_until_ms));
+    }
+}
+
+void report_restore_tests(struct report *report)
+{
+    const Strongroom__V1__BackupStatusResponse *status = report_call(
+        report, "BackupStatus", NULL, &strongroom__v1__backup_status_response__descriptor);
+    if (status == NULL) {
+        return;
+    }
+    if (status->n_targets == 0) {
+        report_add_finding(report, REPORT_ATTENTION, "The node that was asked makes no backups.");
+        return;
+    }
+    report_add_finding(
+        report, REPORT_OK,
+        "In a test, the cluster fetches a backup, restores it and compares the state. "
+        "Whether people still have a recovery key, only strongroom drill shows.");
+    json_t *rows = report_add_table(report, "Restore tests", "strongroom snapshot list");
+    for (size_t i = 0; i < status->n_targets; i++) {
+        add_target(report, rows, status->catalog, status->targets[i]);
+    }
+}
+
+static void add_zone(struct report *report, json_t *rows, const char *zone)
+{
+    json_t *lost = json_array();
+    int voters = 0;
+    int left = 0;
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Member *member = report->members->members[i];
+        bool is_voter = member->role == STRONGROOM__V1__ROLE__VOTER;
+        voters += is_voter;
+        if (strcmp(member->zone, zone) == 0) {
+            json_array_append_new(lost, report_json_text(member_name(member)));
+        } else {
+            left += is_voter && member->up && member->caught_up && !member->rolled_back;
+        }
+    }
+    report_add_row(rows, "{so so si si sb}", "zone", report_json_text(zone), "members", lost,
+                   "healthy_voters_left", left, "needed", voters / 2 + 1, "goes_on",
+                   left > voters / 2);
+    if (left <= voters / 2) {
+        report_add_finding(report, REPORT_ATTENTION, "Without zone \"%s\" the cluster stops.",
+                           zone);
+    }
+}
+
+void report_zones(struct report *report)
+{
+    const Members *members = report->members;
+    if (members->leader == 0 || !members->has_progress) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "The node that was asked hears from no leader.");
+        return;
+    }
+    json_t *rows = report_add_table(report, "Zones", "strongroom status");
+    for (size_t i = 0; i < members->n_members; i++) {
+        size_t first = 0;
+        while (strcmp(members->members[first]->zone, members->members[i]->zone) != 0) {
+            first++;
+        }
+        if (first == i) {
+            add_zone(report, rows, members->members[i]->zone);
+        }
+    }
+}

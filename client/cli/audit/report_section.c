@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds an answer of `strongroom evidence`. A call that fails is a finding, so that no answer is
+ * "ok" for lack of knowledge.
+ */
+#include <stdarg.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/rfc3339.h"
+#include "client/cli/audit/report.h"
+
+static const char *const result_names[REPORT_RESULT_COUNT] = {"ok", "unknown", "attention"};
+
+static json_t *escaped(const void *data, size_t size)
+{
+    struct sr_buf text = {0};
+    text_escape((struct strongroom_bytes){data, size}, false, &text);
+    json_t *value = json_stringn(text.size > 0 ? (const char *)text.data : "", text.size);
+    sr_buf_close(&text);
+    return value;
+}
+
+json_t *report_begin_section(struct report *report, const char *id, const char *question)
+{
+    report->answer = json_pack("{ss ss ss s[] s[]}", "id", id, "question", question, "verdict",
+                               result_names[REPORT_OK], "findings", "tables");
+    return report->answer;
+}
+
+void report_add_finding(struct report *report, enum report_result result, const char *format, ...)
+{
+    char text[2 * SR_ERR_TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    report_add_row(json_object_get(report->answer, "findings"), "{ss so}", "verdict",
+                   result_names[result], "text", escaped(text, strlen(text)));
+    json_t *overall = json_object_get(report->answer, "verdict");
+    if (result != REPORT_OK &&
+        strcmp(json_string_value(overall), result_names[REPORT_ATTENTION]) != 0) {
+        json_string_set(overall, result_names[result]);
+    }
+}
+
+json_t *report_add_table(struct report *report, const char *title, const char *command)
+{
+    json_t *rows = json_array();
+    report_add_row(json_object_get(report->answer, "tables"), "{ss ss so}", "title", title,
+                   "command", command, "rows", rows);
+    return rows;
+}
+
+void report_add_row(json_t *rows, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    sr_check(json_array_append_new(rows, json_vpack_ex(NULL, 0, format, arguments)) == 0);
+    va_end(arguments);
+}
+
+json_t *report_json_bytes(const void *data, size_t size)
+{
+    json_t *value = json_stringn(data, size);
+    return value != NULL ? value : escaped(data, size);
+}
+
+json_t *report_json_text(const char *text)
+{
+    return report_json_bytes(text, strlen(text));
+}
+
+json_t *report_json_texts(char *const *texts, size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        json_array_append_new(list, report_json_text(texts[i]));
+    }
+    return list;
+}
+
+json_t *report_json_time(uint64_t ms)
+{
+    char text[SR_RFC3339_CHARS];
+    return ms == 0 ? json_null() : json_string(sr_rfc3339_text(ms, text));
+}
+
+/* All empty messages are the same on the wire. */
+static const Strongroom__V1__MemberStatusRequest empty =
+    STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
+
+const void *report_call(struct report *report, const char *method, const ProtobufCMessage *request,
+                        const ProtobufCMessageDescriptor *answer)
+{
+    struct sr_err err = {0};
+    const void *response =
+        sr_remote_call(&report->remote, method, REMOTE_READ,
+                       request != NULL ? request : &empty.base, answer, NULL, &err);
+    if (response == NULL) {
+        report_add_finding(report, REPORT_UNKNOWN, "The cluster did not tell: %s", err.text);
+    }
+    return response;
+}
+
+const void *report_call_member(struct report *report, size_t index, const char *method,
+                               const ProtobufCMessageDescriptor *answer)
+{
+    struct sr_remote *node = &report->nodes[index];
+    struct sr_err err = {0};
+    const void *response =
+        node->endpoint_count == 0 || node->hint != NULL
+            ? NULL
+            : sr_remote_call(node, method, REMOTE_READ, &empty.base, answer, NULL, &err);
+    if (response == NULL) {
+        report_add_finding(report, REPORT_UNKNOWN, "Member %s did not tell%s%s",
+                           member_name(report->members->members[index]),
+                           err.status != SR_OK ? ": " : ".", err.text);
+    }
+    return response;
+}

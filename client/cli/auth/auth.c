@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom auth: turns authentication on and off.
+ */
+#include "client/cli/auth/auth.h"
+
+int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
+                const char *done)
+{
+    command_call(ctx, method, REMOTE_CHANGE, request,
+                 &etcdserverpb__auth_enable_response__descriptor);
+    const char *name = ctx->arg_count > 0 ? ctx->args[0] : "authentication";
+    output_result(text_to_json(json_pack("{ss}", "done", done), "name", strongroom_text(name)),
+                  "%s %s\n", name, done);
+    return EXIT_DONE;
+}
+
+int auth_print_names(const char *field, char *const *names, size_t count)
+{
+    json_t *array = json_array();
+    for (size_t i = 0; i < count; i++) {
+        json_array_append_new(array, json_string(names[i]));
+        if (!output_is_json()) {
+            text_print(strongroom_text(names[i]), false);
+            putchar('\n');
+        }
+    }
+    output_result(json_pack("{so}", field, array), "");
+    return EXIT_DONE;
+}
+
+static void print_help(void)
+{
+    fputs("usage: strongroom auth enable|disable|status [OPTION]...\n"
+          "\n"
+          "While authentication is off, each certificate of the authority may read and write\n"
+          "everything. While it is on, a user may do what its roles permit.\n"
+          "\n"
+          "  enable   turn it on. The user root must exist, and have the role root\n"
+          "  disable  turn it off\n"
+          "  status   print whether it is on\n"
+          "\n" REMOTE_HELP,
+          stdout);
+}
+
+static int enable_auth(struct command_context *ctx)
+{
+    Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    return auth_change(ctx, AUTH_SERVICE "AuthEnable", &request.base, "is on");
+}
+
+static int disable_auth(struct command_context *ctx)
+{
+    Etcdserverpb__AuthDisableRequest request = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    return auth_change(ctx, AUTH_SERVICE "AuthDisable", &request.base, "is off");
+}
+
+static int show_status(struct command_context *ctx)
+{
+    Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+    const Etcdserverpb__AuthStatusResponse *response =
+        command_call(ctx, AUTH_SERVICE "AuthStatus", REMOTE_READ, &request.base,
+                     &etcdserverpb__auth_status_response__descriptor);
+    output_result(json_pack("{sb}", "enabled", response->enabled), "authentication is %s\n",
+                  response->enabled ? "on" : "off");
+    return EXIT_DONE;
+}
+
+int command_auth(int argc, char **argv)
+{
+    static const struct action actions[] = {{"enable", 0, 0, "", enable_auth},
+                                            {"disable", 0, 0, "", disable_auth},
+                                            {"status", 0, 0, "", show_status},
+                                            {0}};
+    return command_run(argc, argv, print_help, actions);
+}

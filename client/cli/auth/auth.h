@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Calls etcd's Auth service, for `strongroom user`, `role` and `auth`.
+ */
+#ifndef SR_CLIENT_CLI_AUTH_AUTH_H
+#define SR_CLIENT_CLI_AUTH_AUTH_H
+
+#include "client/cli/command.h"
+#include "proto/auth.pb-c.h"
+
+#define AUTH_SERVICE "/etcdserverpb.Auth/"
+
+/* Make a change whose answer has only a header, and tell that it is @done. A failure ends the
+ * process. Returns EXIT_DONE. */
+int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
+                const char *done);
+/* Print @count @names, a line each, or as the array @field. Returns EXIT_DONE. */
+int auth_print_names(const char *field, char *const *names, size_t count);
+
+/* In role.c: "read", "write" or "readwrite"; and the option that names its range, or "key". */
+const char *auth_access_name(const Authpb__Permission *permission);
+const char *auth_kind_of_range(const Authpb__Permission *permission);
+/* Append the range end of the keys that start with @prefix to @end, which is empty. */
+void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end);
+
+#endif

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Four pages from one answer: the full backups and the targets, each as a text and as JSON.
+ * "Snapshot" is the word for a full backup here, as in the name of the command.
+ */
+#include "client/cli/backup/print.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/cli/output.h"
+#include "storage/encryption/archive_key.h"
+
+#define TIME_CHARS sizeof("2026-12-31T23:59:59Z")
+
+/* @time_ms in UTC, or "never" if it is 0. */
+static const char *time_text(char out[TIME_CHARS], uint64_t time_ms)
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm parts;
+    (void)snprintf(out, TIME_CHARS, "never");
+    if (time_ms > 0 && gmtime_r(&seconds, &parts) != NULL) {
+        (void)strftime(out, TIME_CHARS, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    }
+    return out;
+}
+
+const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog *catalog,
+                                                 const char *target, char kind)
+{
+    for (size_t i = 0; catalog != NULL && i < catalog->n_chain; i++) {
+        if (strcmp(catalog->chain[i]->target, target) == 0 &&
+            catalog->chain[i]->kind == (uint32_t)kind) {
+            return catalog->chain[i];
+        }
+    }
+    return NULL;
+}
+
+static const Strongroom__BackupClaim *find_claim(const Strongroom__BackupCatalog *catalog,
+                                                 const char *target, char kind)
+{
+    for (size_t i = 0; i < catalog->n_claim; i++) {
+        if (strcmp(catalog->claim[i]->target, target) == 0 &&
+            catalog->claim[i]->kind == (uint32_t)kind) {
+            return catalog->claim[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- Snapshots ---- */
+
+static const char *test_status_text(const Strongroom__BackupEntry *entry)
+{
+    return entry->missing_ms > 0  ? "MISSING"
+           : entry->test_passed   ? "proven"
+           : entry->tested_ms > 0 ? "FAILED"
+                                  : "not yet";
+}
+
+void backup_print_list(const BackupStatus *status, const char *target)
+{
+    static const char *const titles[] = {"TARGET", "SEQUENCE", "REVISION",    "TAKEN",
+                                         "SIZE",   "RESTORED", "LOCKED UNTIL"};
+    struct output_table table;
+    output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
+    for (size_t i = 0; i < status->catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = status->catalog->entry[i];
+        if (target != NULL && strcmp(entry->target, target) != 0) {
+            continue;
+        }
+        char text[TIME_CHARS];
+        output_table_row(&table);
+        output_table_set(&table, 0, "%s", entry->target);
+        output_table_set(&table, 1, "%" PRIu64, entry->sequence);
+        output_table_set(&table, 2, "%" PRId64, entry->revision);
+        output_table_set(&table, 3, "%s", time_text(text, entry->started_ms));
+        output_table_set(&table, 4, "%s", text_size(entry->size, (char[TEXT_SIZE_CHARS]){0}));
+        output_table_set(&table, 5, "%s", test_status_text(entry));
+        output_table_set(&table, 6, "%s",
+                         entry->locked_until_ms == 0 ? "-"
+                                                     : time_text(text, entry->locked_until_ms));
+    }
+    output_table_close(&table);
+}
+
+static void put_hex(struct sr_json *json, const char *name, const ProtobufCBinaryData *data)
+{
+    char text[2 * 32 + 1] = "";
+    for (size_t i = 0; i < data->len && i < 32; i++) {
+        (void)snprintf(text + 2 * i, 3, "%02x", data->data[i]);
+    }
+    sr_json_text(json, name, text);
+}
+
+static void put_entry(struct sr_json *json, const Strongroom__BackupEntry *entry)
+{
+    sr_json_begin(json, NULL, '{');
+    sr_json_text(json, "target", entry->target);
+    sr_json_number(json, "sequence", entry->sequence);
+    output_json_id(json, "member", entry->member_id);
+    sr_json_integer(json, "revision", entry->revision);
+    sr_json_number(json, "index", entry->index);
+    sr_json_number(json, "bytes", entry->size);
+    sr_json_number(json, "begun_ms", entry->started_ms);
+    sr_json_number(json, "ended_ms", entry->finished_ms);
+    sr_json_number(json, "locked_until_ms", entry->locked_until_ms);
+    sr_json_number(json, "missing_ms", entry->missing_ms);
+    sr_json_bool(json, "proven", entry->test_passed);
+    sr_json_number(json, "drilled_ms", entry->tested_ms);
+    sr_json_number(json, "drill_duration_ms", entry->test_duration_ms);
+    sr_json_text(json, "drill_failure", entry->test_failure);
+    put_hex(json, "archive_id", &entry->archive_id);
+    put_hex(json, "manifest_sha256", &entry->manifest_sha256);
+    put_hex(json, "state_hash", &entry->state_hash);
+    sr_json_end(json, '}');
+}
+
+void backup_print_list_json(const BackupStatus *status, const char *target)
+{
+    struct sr_buf out = {0};
+    struct sr_json json = {.out = &out};
+    sr_json_begin(&json, NULL, '[');
+    for (size_t i = 0; i < status->catalog->n_entry; i++) {
+        if (target == NULL || strcmp(status->catalog->entry[i]->target, target) == 0) {
+            put_entry(&json, status->catalog->entry[i]);
+        }
+    }
+    sr_json_end(&json, ']');
+    output_json_put(&json);
+}
+
+/* ---- Status ---- */
+
+static void print_chain(const BackupStatus *status, const char *target, char kind)
+{
+    const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
+    const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
+    char text[TIME_CHARS];
+    printf("  %s: ", kind == 'F' ? "snapshots" : "changes");
+    if (chain == NULL || chain->completed == 0) {
+        printf("none yet");
+    } else {
+        printf("last %s, at revision %" PRId64 "; %" PRIu64 " shipped, %" PRIu64 " failed",
+               time_text(text, chain->finished_ms), chain->until_revision, chain->completed,
+               chain->failed);
+    }
+    if (claim != NULL && kind == 'F') {
+        printf("; member %" PRIx64 " ships number %" PRIu64 " now", claim->member_id,
+               claim->sequence);
+    }
+    puts("");
+    if (chain != NULL && *chain->failure != 0) {
+        printf("    failed %s: %s\n", time_text(text, chain->failed_ms), chain->failure);
+    }
+}
+
+/* The full backup of @target that was tested last. NULL: none was. */
+static const Strongroom__BackupEntry *last_tested(const Strongroom__BackupCatalog *catalog,
+                                                  const char *target)
+{
+    const Strongroom__BackupEntry *found = NULL;
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        if (strcmp(entry->target, target) == 0 && entry->tested_ms > 0 &&
+            (found == NULL || entry->tested_ms >= found->tested_ms)) {
+            found = entry;
+        }
+    }
+    return found;
+}
+
+static void print_restore_test(const BackupStatus *status, const char *target)
+{
+    const Strongroom__BackupEntry *last = last_tested(status->catalog, target);
+    char text[TIME_CHARS];
+    if (last == NULL) {
+        puts("  drill: none yet");
+    } else if (last->test_passed) {
+        printf("  drill: snapshot %" PRIu64 " was restored %s, in %.1f s\n", last->sequence,
+               time_text(text, last->tested_ms), (double)last->test_duration_ms / 1000);
+    } else {
+        printf("  drill: snapshot %" PRIu64 " COULD NOT BE RESTORED %s: %s\n", last->sequence,
+               time_text(text, last->tested_ms), last->test_failure);
+    }
+}
+
+static void print_target(const BackupStatus *status, const Strongroom__V1__BackupTarget *target)
+{
+    size_t count = 0;
+    size_t tested = 0;
+    size_t missing = 0;
+    for (size_t i = 0; i < status->catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = status->catalog->entry[i];
+        if (strcmp(entry->target, target->name) == 0) {
+            count++;
+            tested += entry->test_passed ? 1 : 0;
+            missing += entry->missing_ms > 0 ? 1 : 0;
+        }
+    }
+    printf("\n%s: %s%s%s\n", target->name, target->url, *target->region == 0 ? "" : ", in ",
+           target->region);
+    printf("  kept: %zu snapshots, %zu of them restored by a drill\n", count, tested);
+    if (missing > 0) {
+        printf("  MISSING: %zu of them are not at the target any more\n", missing);
+    }
+    print_chain(status, target->name, 'F');
+    print_chain(status, target->name, 'C');
+    if (target->lag_ms < 0) {
+        puts("  behind: nothing is there yet");
+    } else {
+        printf("  behind: %" PRId64 " revisions, %.1f s\n", target->lag_revisions,
+               (double)target->lag_ms / 1000);
+    }
+    if (target->restorable_from_ms > 0) {
+        char text[TIME_CHARS];
+        char until[TIME_CHARS];
+        printf("  restorable: any time from %s to %s\n",
+               time_text(text, target->restorable_from_ms),
+               time_text(until, target->restorable_until_ms));
+    }
+    if (target->prefix_conflict) {
+        printf("  lies under %016" PRIx64
+               ": backups signed by another key are stored under this cluster's ID, "
+               "and are left untouched\n",
+               target->prefix_id);
+    }
+    print_restore_test(status, target->name);
+}
+
+/* Of the @index-th key before the one of now, from the newest; "": there are no more. */
+static void previous_fingerprint(const Strongroom__BackupCatalog *catalog, size_t index,
+                                 char out[SR_FINGERPRINT_CHARS + 1])
+{
+    *out = 0;
+    if (index < catalog->n_retired_keys &&
+        catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.len ==
+            SR_SIGNING_BYTES) {
+        sr_fingerprint(catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.data,
+                       out);
+    }
+}
+
+static void print_signer(const BackupStatus *status)
+{
+    char previous[SR_FINGERPRINT_CHARS + 1];
+    printf("signed by: %s\n", status->fingerprint);
+    previous_fingerprint(status->catalog, 0, previous);
+    if (*previous != 0) {
+        printf("  before the last key rotation: %s\n", previous);
+    }
+}
+
+void backup_print_status(const BackupStatus *status)
+{
+    if (status->n_targets == 0) {
+        puts("this node ships nothing: its configuration has no offsite section");
+        return;
+    }
+    if (status->catalog->epoch == 0) {
+        puts("the cluster has no off-site record yet");
+        return;
+    }
+    char text[TIME_CHARS];
+    print_signer(status);
+    printf("next snapshot: %s\n", time_text(text, status->next_ms));
+    for (size_t i = 0; i < status->n_targets; i++) {
+        print_target(status, status->targets[i]);
+    }
+}
+
+static void put_chain(struct sr_json *json, const BackupStatus *status, const char *target,
+                      char kind)
+{
+    const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
+    const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
+    sr_json_begin(json, kind == 'F' ? "snapshots" : "changes", '{');
+    if (chain != NULL) {
+        sr_json_number(json, "last_sequence", chain->last_sequence);
+        sr_json_integer(json, "revision", chain->until_revision);
+        sr_json_number(json, "ended_ms", chain->finished_ms);
+        sr_json_number(json, "completed", chain->completed);
+        sr_json_number(json, "failed", chain->failed);
+        sr_json_number(json, "failed_ms", chain->failed_ms);
+        sr_json_text(json, "failure", chain->failure);
+    }
+    if (claim != NULL) {
+        output_json_id(json, "claimed_by", claim->member_id);
+        sr_json_number(json, "claimed_sequence", claim->sequence);
+    }
+    sr_json_end(json, '}');
+}
+
+static void put_restore_test(struct sr_json *json, const Strongroom__BackupEntry *last)
+{
+    sr_json_begin(json, "drill", '{');
+    if (last != NULL) {
+        sr_json_number(json, "sequence", last->sequence);
+        sr_json_bool(json, "good", last->test_passed);
+        sr_json_number(json, "ended_ms", last->tested_ms);
+        sr_json_number(json, "duration_ms", last->test_duration_ms);
+        sr_json_text(json, "failure", last->test_failure);
+    }
+    sr_json_end(json, '}');
+}
+
+void backup_print_status_json(const BackupStatus *status)
+{
+    struct sr_buf out = {0};
+    struct sr_json json = {.out = &out};
+    sr_json_begin(&json, NULL, '{');
+    sr_json_number(&json, "epoch", status->catalog->epoch);
+    sr_json_text(&json, "fingerprint", status->fingerprint);
+    sr_json_begin(&json, "former_fingerprints", '[');
+    for (size_t i = 0; i < status->catalog->n_retired_keys; i++) {
+        char previous[SR_FINGERPRINT_CHARS + 1];
+        previous_fingerprint(status->catalog, i, previous);
+        sr_json_text(&json, NULL, previous);
+    }
+    sr_json_end(&json, ']');
+    sr_json_number(&json, "next_ms", status->next_ms);
+    sr_json_begin(&json, "targets", '[');
+    for (size_t i = 0; i < status->n_targets; i++) {
+        const Strongroom__V1__BackupTarget *target = status->targets[i];
+        sr_json_begin(&json, NULL, '{');
+        sr_json_text(&json, "name", target->name);
+        sr_json_text(&json, "url", target->url);
+        sr_json_text(&json, "region", target->region);
+        sr_json_integer(&json, "lag_ms", target->lag_ms);
+        sr_json_integer(&json, "lag_revisions", target->lag_revisions);
+        sr_json_number(&json, "restorable_from_ms", target->restorable_from_ms);
+        sr_json_number(&json, "restorable_until_ms", target->restorable_until_ms);
+        output_json_id(&json, "place", target->prefix_id);
+        sr_json_bool(&json, "displaced", target->prefix_conflict);
+        put_restore_test(&json, last_tested(status->catalog, target->name));
+        put_chain(&json, status, target->name, 'F');
+        put_chain(&json, status, target->name, 'C');
+        sr_json_end(&json, '}');
+    }
+    sr_json_end(&json, ']');
+    sr_json_end(&json, '}');
+    output_json_put(&json);
+}

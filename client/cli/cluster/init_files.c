@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The files that strongroom init writes for a planned cluster.
+ */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/secret.h"
+#include "base/tree.h"
+#include "client/cli/cluster/init_files.h"
+#include "client/cli/encryption/certificate.h"
+#include "client/cli/encryption/keygen.h"
+#include "client/cli/newfile.h"
+#include "node/config/config.h"
+#include "storage/target/credentials.h"
+
+#define ETC "/etc/strongroom/"
+
+struct path {
+    char text[128];
+};
+
+struct ca {
+    const char *certificate;
+    char key[PATH_MAX];
+};
+
+static const char installer[] =
+    "#!/bin/sh\n"
+    "# usage: sh install.sh NODE, as root, beside the package and the directory NODE\n"
+    "set -eu\n"
+    "test -f \"$1/master.key\" || { echo \"$1/master.key is missing\" >&2; exit 1; }\n"
+    "test ! -e " ETC "master.key || { echo 'this machine has a master key' >&2; exit 1; }\n"
+    "apt-get update\n"
+    "apt-get install -y ./strongroom_*.deb\n"
+    "chown -R root:strongroom \"$1\"\n"
+    "chmod -R u=rwX,g=rX,o= \"$1\"\n"
+    "cp -a --backup=numbered \"$1/.\" " ETC "\n"
+    "sync -f " ETC "\n"
+    "rm -r \"$1\"\n"
+    "runuser -u strongroom -- strongroomd --config " ETC "strongroom.yaml --check ||\n"
+    "    { echo 'mend that, then run: systemctl enable --now strongroom' >&2; exit 1; }\n"
+    "systemctl enable --now --no-block strongroom\n";
+
+static struct path join(const char *stem, const char *rest)
+{
+    struct path path;
+    snprintf(path.text, sizeof(path.text), "%.80s%.40s", stem, rest);
+    return path;
+}
+
+/* For a system call on @path that has returned @result. */
+static bool succeeded(int result, const char *path, struct sr_err *err)
+{
+    return result == 0 || sr_err_errno(err, SR_IO, errno, "%s", path) == SR_OK;
+}
+
+/* Create @stem.crt and @stem.key, signed by @ca; without one they are a new CA. A node has @hosts,
+ * up to a NULL. */
+static bool certify(const char *stem, const char *name, const struct ca *ca,
+                    const char *const *hosts, struct sr_err *err)
+{
+    struct sr_certificate_request request = {
+        .kind = SR_CERTIFICATE_CA, .common_name = name, .days = CA_DAYS};
+    if (ca != NULL) {
+        request.kind = SR_CERTIFICATE_CLIENT;
+        request.days = LEAF_DAYS;
+        request.ca_certificate = ca->certificate;
+        request.ca_key = ca->key;
+    }
+    if (hosts != NULL) {
+        request.kind = SR_CERTIFICATE_NODE;
+        request.dns_names[request.dns_count++] = name;
+    }
+    for (; hosts != NULL && *hosts != NULL; hosts++) {
+        const char *host = *hosts;
+        struct in_addr address;
+        if (strchr(host, ':') != NULL || inet_pton(AF_INET, host, &address) == 1) {
+            request.addresses[request.address_count++] = host;
+        } else {
+            request.dns_names[request.dns_count++] = host;
+        }
+    }
+    return sr_certificate_make(&request, join(stem, ".crt").text, join(stem, ".key").text, err) ==
+           SR_OK;
+}
+
+/* A field of the target, unless @value is NULL. A string of JSON is one of YAML too. */
+static void print_field(FILE *out, const char *field, const char *value)
+{
+    if (value != NULL) {
+        json_t *text = json_string(value);
+        fprintf(out, "      %s: ", field);
+        json_dumpf(text, out, JSON_ENCODE_ANY);
+        fputc('\n', out);
+        json_decref(text);
+    }
+}
+
+/* Whether a node would take the configuration @path. */
+static bool is_valid(const char *path, struct sr_err *err)
+{
+    struct sr_config *config = NULL;
+    int status = sr_config_load(path, &config, err);
+    sr_config_free(config);
+    return status == SR_OK;
+}
+
+static bool write_configuration(const struct plan *plan, const char *name, struct sr_err *err)
+{
+    char text[16384];
+    FILE *out = fmemopen(text, sizeof(text), "w");
+    if (out == NULL) {
+        return succeeded(-1, name, err);
+    }
+    fprintf(out,
+            "name: \"%s\"\ndata_dir: /var/lib/strongroom\nkek_file: " ETC "master.key\n"
+            "cluster:\n  name: \"%s\"\n  administrators: [root]\n  members:\n",
+            name, plan->name);
+    for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
+        fprintf(out,
+                "    - name: \"%s\"\n      zone: \"%s\"\n      peer_address: \"%s:2380\"\n"
+                "      client_urls:\n        - https://%s:2379\n",
+                node->name, node->zone, node->url_host, node->url_host);
+    }
+    static const char *const ports[] = {"client", "peer", "admin"};
+    for (int i = 0; i < 3; i++) {
+        fprintf(out,
+                "%s:\n  listen: \"%s:%d\"\n  tls:\n    certificate: " ETC "tls/node.crt\n"
+                "    private_key: " ETC "tls/node.key\n    ca: " ETC "tls/%s.crt\n",
+                ports[i], plan->ipv6 ? "[::]" : "0.0.0.0", 2379 + i,
+                i == 2 ? "monitoring-ca" : "ca");
+    }
+    fputs("  loopback_listen: 127.0.0.1:" PAGE_PORT " # the status page, for ssh -L\n"
+          "login:\n  required: true\n  password_length: " PASSWORD_LENGTH
+          "\n  password_classes: " PASSWORD_CLASSES "\n",
+          out);
+    record_policy_print(&plan->policy, out);
+    if (plan->history_ms > 0) {
+        fprintf(out, "storage:\n  keep_history_ms: %" PRIu64 "\n", plan->history_ms);
+    }
+    if (plan->backup != NULL) {
+        fputs("offsite:\n  recovery_keys: [" ETC "recovery.pub]\n  targets:\n    - name: backup\n",
+              out);
+        print_field(out, "url", plan->backup);
+        print_field(out, "region", plan->region);
+        print_field(out, "endpoint", plan->endpoint);
+        print_field(out, "credentials_file", plan->credentials ? ETC "backup.credentials" : NULL);
+    }
+    struct path path = join(name, "/strongroom.yaml");
+    bool fits = !ferror(out);
+    if (fclose(out) != 0 || !fits) {
+        return sr_err_set(err, SR_LIMIT, "the options are too long") == SR_OK;
+    }
+    return sr_newfile_write(path.text, 0644, text, strlen(text), err) == SR_OK &&
+           is_valid(path.text, err);
+}
+
+/* Copy only the default profile: the others are not the nodes' business. */
+static bool write_credentials(const struct plan *plan, struct sr_err *err)
+{
+    struct {
+        struct sr_credentials keys;
+        char text[1024];
+    } *secret = sr_secret_alloc(sizeof(*secret));
+    struct sr_credentials_source source = {.file = plan->credentials};
+    int status = sr_credentials_load(&source, &secret->keys, err);
+    if (status == SR_OK && secret->keys.session_token[0] != 0) {
+        status = sr_err_set(err, SR_INVALID, "--credentials: a session token would expire");
+    }
+    if (status == SR_OK) {
+        char path[PATH_MAX];
+        snprintf(path, sizeof(path), "%s/backup.credentials", plan->out);
+        snprintf(secret->text, sizeof(secret->text),
+                 "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
+                 secret->keys.access_key, secret->keys.secret_key);
+        status = sr_newfile_write(path, 0400, secret->text, strlen(secret->text), err);
+    }
+    sr_secret_free(secret, sizeof(*secret));
+    return status == SR_OK;
+}
+
+static bool write_node(const struct plan *plan, const struct machine *node, const struct ca *ca,
+                       struct sr_err *err)
+{
+    const char *name = node->name;
+    const char *const hosts[] = {node->host, plan->service, NULL};
+    return succeeded(mkdir(name, 0700), name, err) &&
+           succeeded(mkdir(join(name, "/tls").text, 0700), name, err) &&
+           succeeded(link("operator/ca.crt", join(name, "/tls/ca.crt").text), name, err) &&
+           succeeded(link("operator/monitoring/ca.crt", join(name, "/tls/monitoring-ca.crt").text),
+                     name, err) &&
+           succeeded(link("operator/recovery.pub", join(name, "/recovery.pub").text), name, err) &&
+           (plan->credentials == NULL ||
+            succeeded(link("backup.credentials", join(name, "/backup.credentials").text), name,
+                      err)) &&
+           certify(join(name, "/tls/node").text, name, ca, hosts, err) &&
+           keygen_master(join(name, "/master.key").text, err) == SR_OK &&
+           write_configuration(plan, name, err);
+}
+
+/* Copy the certificate of an existing CA. Its key stays where it is: @ca gets its absolute path. */
+static bool import_ca(const struct plan *plan, struct ca *ca, struct sr_err *err)
+{
+    struct sr_certificate_request request = {.ca_certificate = plan->ca_certificate,
+                                             .ca_key = plan->ca_key};
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), "%s/%s", plan->out, ca->certificate);
+    return sr_certificate_copy_ca(&request, path, err) == SR_OK &&
+           succeeded(realpath(plan->ca_key, ca->key) == NULL, plan->ca_key, err);
+}
+
+static bool write_all(const struct plan *plan, struct sr_err *err)
+{
+    static const struct ca monitoring = {"operator/monitoring/ca.crt",
+                                         "operator/monitoring/ca.key"};
+    struct ca ca = {"operator/ca.crt", "operator/ca.key"};
+    char directory[PATH_MAX];
+    snprintf(directory, sizeof(directory), "%s/operator", plan->out);
+    bool ok = succeeded(mkdir(directory, 0700), plan->out, err) &&
+              (plan->credentials == NULL || write_credentials(plan, err)) &&
+              (plan->ca_key == NULL || import_ca(plan, &ca, err)) &&
+              succeeded(chdir(plan->out), plan->out, err) &&
+              succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
+              (plan->ca_key != NULL || certify("operator/ca", "Strongroom CA", NULL, NULL, err)) &&
+              certify("operator/root", "root", &ca, NULL, err) &&
+              certify("operator/monitoring/ca", "Strongroom monitoring CA", NULL, NULL, err) &&
+              certify("operator/monitoring/client", "monitoring", &monitoring, NULL, err) &&
+              keygen_recovery("operator/recovery.key", "operator/recovery.pub", err) == SR_OK &&
+              sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
+    for (size_t i = 0; ok && i < plan->count; i++) {
+        ok = write_node(plan, &plan->nodes[i], &ca, err);
+    }
+    return ok;
+}
+
+bool init_write(const struct plan *plan, struct sr_err *err)
+{
+    if (!succeeded(mkdir(plan->out, 0700), plan->out, err)) {
+        return false;
+    }
+    char path[PATH_MAX];
+    bool resolved = succeeded(realpath(plan->out, path) == NULL, plan->out, err);
+    if (resolved && write_all(plan, err)) {
+        return true;
+    }
+    (void)sr_tree_remove(resolved ? path : plan->out, &(struct sr_err){0});
+    return false;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The files that strongroom init writes for a planned cluster.
+ */
+#ifndef SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
+#define SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/err.h"
+#include "client/cli/cluster/record_policy.h"
+
+#define NODES_MAX        5
+#define PASSWORD_LENGTH  "12"
+#define PASSWORD_CLASSES "3"
+#define PAGE_PORT        "2382" /* of admin.loopback_listen */
+
+struct machine {
+    char name[64], zone[64], host[254];
+    char url_host[256]; /* an IPv6 address has brackets here */
+};
+struct plan {
+    const char *name, *out;
+    struct machine nodes[NODES_MAX];
+    size_t count;
+    bool ipv6;
+    const char *service;                                  /* a DNS name for all nodes, or NULL */
+    const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
+    const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
+    struct record_policy policy;
+    uint64_t history_ms; /* 0: the node's default */
+};
+
+/* Make the directory `out` of @plan, change into it, and fill it. A failure removes what was made.
+ */
+bool init_write(const struct plan *plan, struct sr_err *err);
+
+#endif

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom reload: has each node read its own configuration file again, and tells what came of
+ * it.
+ */
+#include "client/cli/commands.h"
+#include "client/cli/rpc/broadcast.h"
+
+static void print_help(void)
+{
+    fputs("usage: strongroom reload [--only] [OPTION]...\n"
+          "\n"
+          "Every node reads its configuration, certificates, revocation lists and recovery keys\n"
+          "again while it serves, as at SIGHUP. A node whose files do not pass the check changes\n"
+          "nothing. Prints what has changed, and which settings wait for a restart.\n"
+          "\n" BROADCAST_HELP "\n"
+          "The default timeout is 40, since a node may take 30 s to test a new kek_command.\n",
+          stdout);
+}
+
+/* Programs get the names in @object. */
+static void put_names(json_t *object, const char *field, const char *title, char **names,
+                      size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        json_array_append_new(list, json_string(names[i]));
+        output_result(NULL, "  %s: %s\n", title, names[i]);
+    }
+    json_object_set_new(object, field, list);
+}
+
+/* Returns whether the node has taken its file. */
+static bool report(const struct node_call *node_call)
+{
+    const Strongroom__V1__ReloadResponse *response = (const void *)node_call->response;
+    const char *error = response == NULL ? node_call->err.text : response->rejection;
+    bool done = response != NULL && *error == '\0';
+    json_t *object = json_pack("{sssssbss*}", "member", node_call->name, "endpoint", node_call->url,
+                               "reloaded", done, "error", done ? NULL : error);
+    output_result(NULL, "%s: %s%s\n", node_call->name,
+                  !done                     ? "NOT RELOADED: "
+                  : response->n_changed > 0 ? "reloaded"
+                                            : "nothing has changed",
+                  error);
+    if (done) {
+        put_names(object, "changed", "changed", response->changed, response->n_changed);
+        put_names(object, "needs_restart", "needs a restart", response->needs_restart,
+                  response->n_needs_restart);
+    }
+    output_result(object, "%s", "");
+    return done;
+}
+
+int command_reload(int argc, char **argv)
+{
+    Strongroom__V1__ReloadRequest request = STRONGROOM__V1__RELOAD_REQUEST__INIT;
+    struct sr_remote remote = {.command = "strongroom reload"};
+    struct broadcast broadcast = {.remote = &remote,
+                                  .method = "/strongroom.v1.Node/Reload",
+                                  .request = &request.base,
+                                  .response = &strongroom__v1__reload_response__descriptor};
+    int code = broadcast_open(argc, argv, print_help, &broadcast, NULL);
+    if (code == EXIT_DONE) {
+        sr_remote_allow_key_source(&remote, 1); /* a node tests a new kek_command */
+        code = broadcast_call(&broadcast);
+    }
+    size_t failed = 0;
+    for (size_t i = 0; i < broadcast.count; i++) {
+        failed += !broadcast.calls[i]->is_duplicate && !report(broadcast.calls[i]);
+    }
+    if (failed > 0) {
+        code = output_failure(
+            remote.command, EXIT_FAILED,
+            "remove the cause, and reload again; `strongroomd --check` lists all findings",
+            "%zu of the nodes did not reload", failed);
+    }
+    broadcast_close(&broadcast);
+    return code;
+}

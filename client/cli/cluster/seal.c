@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom seal: stops all nodes at once, and has them wipe their keys.
+ */
+#include "base/clock.h"
+#include "client/cli/commands.h"
+#include "client/cli/rpc/broadcast.h"
+
+#define POLL_MS 100
+
+static void print_help(void)
+{
+    fputs("usage: strongroom seal [--reason TEXT] [--only] [OPTION]...\n"
+          "\n"
+          "Every node stops serving within a second, wipes its keys from memory and waits.\n"
+          "It stays sealed, also through restarts, until `strongroom unseal` on its machine.\n"
+          "\n"
+          "This needs no majority. Your certificate must be in cluster.sealers, or without that\n"
+          "list in cluster.administrators. It exits with 1 unless every member has confirmed.\n"
+          "\n"
+          "  --reason TEXT        for the audit and the logs, at most 200 bytes: name no "
+          "person\n" BROADCAST_HELP,
+          stdout);
+}
+
+/* A node answers this call until it has closed its ports. */
+static void wait_until_closed(struct node_call *node_call)
+{
+    const struct broadcast *broadcast = node_call->broadcast;
+    uint64_t deadline_ns =
+        sr_clock_monotonic_ns() + node_call->remote.timeout_ms * UINT64_C(1000000);
+    while (sr_clock_monotonic_ns() < deadline_ns) {
+        (void)sr_clock_sleep(POLL_MS, NULL);
+        if (sr_remote_call(&node_call->remote, broadcast->method, REMOTE_IDEMPOTENT,
+                           broadcast->request, broadcast->response, NULL,
+                           &node_call->err) == NULL &&
+            node_call->remote.code == STRONGROOM_UNAVAILABLE &&
+            sr_clock_monotonic_ns() < deadline_ns) {
+            return;
+        }
+    }
+    node_call->response = NULL;
+    sr_err_set(&node_call->err, SR_TIMEOUT, "it has agreed, but its port was not seen to close");
+}
+
+static int report(const struct broadcast *broadcast)
+{
+    size_t failed = 0;
+    for (size_t i = 0; i < broadcast->count; i++) {
+        const struct node_call *node_call = broadcast->calls[i];
+        bool done = node_call->response != NULL;
+        if (!node_call->is_duplicate) {
+            failed += !done;
+            output_result(json_pack("{sssssbss*}", "member", node_call->name, "endpoint",
+                                    node_call->url, "sealed", done, "error",
+                                    done ? NULL : node_call->err.text),
+                          "%s: %s%s\n", node_call->name,
+                          done ? "sealed" : "NOT CONFIRMED: ", done ? "" : node_call->err.text);
+        }
+    }
+    return failed == 0
+               ? EXIT_DONE
+               : output_failure(broadcast->remote->command, EXIT_FAILED,
+                                "on their machines, send strongroomd SIGUSR2; where it does not "
+                                "run, create the file `sealed` in its data_dir",
+                                "%zu of the nodes MAY STILL SERVE, unless they were sealed before",
+                                failed);
+}
+
+int command_seal(int argc, char **argv)
+{
+    Strongroom__V1__SealRequest request = STRONGROOM__V1__SEAL_REQUEST__INIT;
+    struct sr_remote remote = {.command = "strongroom seal", .skip_login = true};
+    struct broadcast broadcast = {.remote = &remote,
+                                  .method = "/strongroom.v1.Node/Seal",
+                                  .request = &request.base,
+                                  .response = &strongroom__v1__seal_response__descriptor,
+                                  .on_response = wait_until_closed};
+    int code = broadcast_open(argc, argv, print_help, &broadcast, &request.reason);
+    if (code == EXIT_DONE) {
+        code = broadcast_call(&broadcast);
+        code = report(&broadcast) == EXIT_DONE ? code : EXIT_FAILED;
+    }
+    broadcast_close(&broadcast);
+    return code;
+}

@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom keygen makes a master key (KEK) for one node. It writes the key to a file that only
+ * its owner may read. So the key never passes through a terminal, a pipe or an argument.
+ *
+ * strongroom keygen --recovery makes a recovery key. The public half goes into a file, for the
+ * nodes. The private half is printed once, for people, and is stored nowhere.
+ */
+#include <errno.h>
+#include <getopt.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "base/err.h"
+#include "base/secret.h"
+#include "client/cli/commands.h"
+#include "client/cli/encryption/keygen.h"
+#include "client/cli/newfile.h"
+#include "client/cli/options.h"
+#include "client/cli/output.h"
+#include "storage/encryption/archive_key.h"
+
+#define MASTER_KEY_BYTES 32
+
+struct master_key {
+    uint8_t bytes[MASTER_KEY_BYTES];
+    char text[2 * MASTER_KEY_BYTES + 1]; /* hexadecimal, and a newline instead of the 0 */
+};
+
+static void print_help(void)
+{
+    fputs("usage: strongroom keygen [--out FILE]\n"
+          "       strongroom keygen --recovery [--out FILE]\n"
+          "\n"
+          "Writes a new random master key, 64 hexadecimal digits, to FILE (default: kek) with\n"
+          "mode 0400. An existing file is never overwritten. Keep a copy off the machine: without\n"
+          "its master key a node's data cannot be read.\n"
+          "\n"
+          "  --recovery   make a recovery key instead: the public half goes to FILE (default:\n"
+          "               recovery.pub), for offsite.recovery_keys of every node. The private\n"
+          "               half is printed to standard output, once, and stored nowhere. Whoever\n"
+          "               has it can read every archive that is sealed for it, without any node.\n"
+          "               When the cluster is lost, nobody can read them without it.\n" OUTPUT_HELP,
+          stdout);
+}
+
+static int generate_master_key(struct master_key *master_key, struct sr_err *err)
+{
+    size_t used = 0;
+    while (used < MASTER_KEY_BYTES) {
+        ssize_t n = getrandom(master_key->bytes + used, MASTER_KEY_BYTES - used, 0);
+        if (n < 0 && errno != EINTR) {
+            return sr_err_errno(err, SR_CRYPTO, errno, "no random numbers");
+        }
+        used += n > 0 ? (size_t)n : 0;
+    }
+    static const char digits[] = "0123456789abcdef";
+    char *text = master_key->text;
+    for (size_t i = 0; i < MASTER_KEY_BYTES; i++) {
+        *text++ = digits[master_key->bytes[i] >> 4];
+        *text++ = digits[master_key->bytes[i] & 15];
+    }
+    *text = '\n';
+    return SR_OK;
+}
+
+int keygen_master(const char *path, struct sr_err *err)
+{
+    struct master_key *master_key = sr_secret_alloc(sizeof(*master_key));
+    int status = generate_master_key(master_key, err);
+    if (status == SR_OK) {
+        status = sr_newfile_write(path, 0400, master_key->text, sizeof(master_key->text), err);
+    }
+    sr_secret_free(master_key, sizeof(*master_key));
+    return status;
+}
+
+static int write_master_key(const char *path)
+{
+    struct sr_err err = {0};
+    if (keygen_master(path, &err) != SR_OK) {
+        fprintf(stderr, "strongroom keygen: %s\n", err.text);
+        return EXIT_FAILED;
+    }
+    output_result(json_pack("{ss}", "file", path), "%s: new master key\n", path);
+    return EXIT_DONE;
+}
+
+/* ---- Recovery keys ---- */
+
+/* The two lines that are written. They live in secret memory. */
+struct recovery_texts {
+    char private_key[SR_RECOVERY_TEXT_CHARS_MAX + 1];
+    char public_key[SR_RECOVERY_TEXT_CHARS_MAX + 1];
+};
+
+/* This does not use stdio, which would keep a copy in its buffer. */
+static int print_private(const char *text, struct sr_err *err)
+{
+    size_t size = strlen(text);
+    size_t written = 0;
+    while (written < size) {
+        ssize_t n = write(STDOUT_FILENO, text + written, size - written);
+        if (n < 0 && errno != EINTR) {
+            return sr_err_errno(err, SR_IO, errno, "print the private key");
+        }
+        written += n > 0 ? (size_t)n : 0;
+    }
+    return SR_OK;
+}
+
+static int print_private_json(char *line, struct sr_err *err)
+{
+    line[strcspn(line, "\n")] = 0;
+    bool ok =
+        print_private("{\"private_key\":\"", err) == SR_OK && print_private(line, err) == SR_OK;
+    return ok ? print_private("\"}\n", err) : SR_IO;
+}
+
+/* Append a newline to @text, which has room for it. */
+static void end_line(char *text)
+{
+    memcpy(text + strlen(text), "\n", 2);
+}
+
+static int make_texts(struct recovery_texts *texts, struct sr_err *err)
+{
+    struct sr_recovery_private *key = NULL;
+    int status = sr_recovery_generate(&key, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_recovery_private_format(key, texts->private_key);
+    sr_recovery_public_format(&key->public_half, texts->public_key);
+    sr_recovery_private_free(key);
+    end_line(texts->private_key);
+    end_line(texts->public_key);
+    return SR_OK;
+}
+
+/* The public half is on disk before the private one is printed, so a key that somebody has seen can
+ * be used. If the private half cannot be printed, the public one is removed: nobody could open an
+ * archive that is sealed for it. */
+static int write_texts(const char *path, struct recovery_texts *texts, struct sr_err *err)
+{
+    int status = make_texts(texts, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = sr_newfile_write(path, 0444, texts->public_key, strlen(texts->public_key), err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = output_is_json() ? print_private_json(texts->private_key, err)
+                              : print_private(texts->private_key, err);
+    if (status != SR_OK) {
+        (void)unlink(path);
+    }
+    return status;
+}
+
+int keygen_recovery(const char *private_path, const char *public_path, struct sr_err *err)
+{
+    struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
+    int status = make_texts(texts, err);
+    if (status == SR_OK) {
+        status = sr_newfile_write(private_path, 0400, texts->private_key,
+                                  strlen(texts->private_key), err);
+    }
+    if (status == SR_OK) {
+        status =
+            sr_newfile_write(public_path, 0444, texts->public_key, strlen(texts->public_key), err);
+    }
+    sr_secret_free(texts, sizeof(*texts));
+    return status;
+}
+
+static int write_recovery(const char *path)
+{
+    struct sr_err err = {0};
+    struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
+    int status = write_texts(path, texts, &err);
+    sr_secret_free(texts, sizeof(*texts));
+    if (status != SR_OK) {
+        fprintf(stderr, "strongroom keygen: %s\n", err.text);
+        return EXIT_FAILED;
+    }
+    fprintf(stderr,
+            "%s: the public half, for offsite.recovery_keys of every node.\n"
+            "The line above is the private half. It is not stored anywhere and not shown again.\n"
+            "Keep it where it survives the loss of all nodes, and where few people can get it.\n",
+            path);
+    return EXIT_DONE;
+}
+
+int command_keygen(int argc, char **argv)
+{
+    static const struct option options[] = {
+        {"out", required_argument, NULL, 'f'}, {"output", required_argument, NULL, 't'},
+        {"json", no_argument, NULL, 'j'},      {"recovery", no_argument, NULL, 'r'},
+        {"help", no_argument, NULL, 'h'},      {NULL, 0, NULL, 0}};
+    const char *path = NULL;
+    bool recovery = false;
+    int option = 0;
+    while ((option = options_read(argc, argv, "o:h", options)) != -1) {
+        switch (option) {
+        case 'o': /* short for --output and for --out */
+            if (!options_has_word("text json", optarg) || !output_choose(optarg)) {
+                path = optarg;
+            }
+            break;
+        case 't':
+        case 'j':
+            if (!output_choose(option == 't' ? optarg : "json")) {
+                return output_failure("strongroom keygen", EXIT_USAGE, "say text or json",
+                                      "--output: %s: no such format", optarg);
+            }
+            break;
+        case 'f':
+            path = optarg;
+            break;
+        case 'r':
+            recovery = true;
+            break;
+        case 'h':
+            print_help();
+            return EXIT_DONE;
+        default:
+            return EXIT_USAGE;
+        }
+    }
+    if (optind < argc) {
+        fprintf(stderr, "strongroom keygen: unexpected argument: %s\n", argv[optind]);
+        return EXIT_USAGE;
+    }
+    if (recovery) {
+        return write_recovery(path != NULL ? path : "recovery.pub");
+    }
+    return write_master_key(path != NULL ? path : "kek");
+}

@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom erase: requests, cancels, or confirms the erasure of a subject, and waits until that
+ * has reached all members and targets. See docs/operations/erasure.md.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "client/cli/commands.h"
+#include "client/cli/erasure/erase_print.h"
+#include "client/cli/options.h"
+#include "client/cli/output.h"
+#include "client/cli/rpc/remote.h"
+#include "client/cli/text.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/limits.h"
+#include "proto/subject.h"
+
+#define COMMAND "strongroom erase"
+#define SERVICE "/strongroom.v1.Erasure/"
+#define POLL_MS 200
+
+enum {
+    OPTION_REASON = 0x200,
+    OPTION_YES,
+    OPTION_WAIT,
+    OPTION_STATUS,
+    OPTION_CANCEL,
+    OPTION_CONFIRM
+};
+
+struct erase {
+    struct sr_remote remote;
+    char *subject;
+    char *reason;
+    bool assume_yes;
+    bool only_status;
+    bool cancels;
+    bool confirms;
+    int64_t wait_seconds;
+    const Strongroom__V1__ErasureStatusResponse *status; /* the last one */
+    struct sr_err err;
+};
+
+static void print_help(void)
+{
+    fputs(
+        "usage: strongroom erase SUBJECT --reason TEXT [OPTION]...\n"
+        "       strongroom erase SUBJECT --cancel --reason TEXT [OPTION]...\n"
+        "       strongroom erase SUBJECT --confirm --reason TEXT [OPTION]...\n"
+        "       strongroom erase --status [OPTION]...\n"
+        "\n"
+        "Hides the records of a subject, such as person/4711/. After erasure.grace_period_ms\n"
+        "(default: 7 days), or when a second administrator confirms, they are deleted and the key\n"
+        "of their values is destroyed. That cannot be undone, and it reaches all backups.\n"
+        "Backups keep the names of the records, and values that were written before\n"
+        "erasure.subjects had their pattern.\n"
+        "\n"
+        "Exits with 5 if the change has not reached all members and targets when the time is "
+        "over.\n"
+        "The cluster continues by itself.\n"
+        "\n"
+        "  --cancel             make a hidden subject visible again\n"
+        "  --confirm            destroy the key of a hidden subject now; not for its requester\n"
+        "  --reason TEXT        why; it goes into the audit log, and stays there\n"
+        "  --yes                do not ask\n"
+        "  --wait SECONDS       how long to wait for completion (default 120). 0: not at all\n"
+        "  --status             print patterns, open erasures, and backups with readable "
+        "copies\n" REMOTE_HELP,
+        stdout);
+}
+
+static int parse_option(struct erase *erase, int option)
+{
+    switch (option) {
+    case OPTION_REASON:
+        erase->reason = optarg;
+        return EXIT_DONE;
+    case OPTION_YES:
+        erase->assume_yes = true;
+        return EXIT_DONE;
+    case OPTION_STATUS:
+        erase->only_status = true;
+        return EXIT_DONE;
+    case OPTION_CANCEL:
+        erase->cancels = true;
+        return EXIT_DONE;
+    case OPTION_CONFIRM:
+        erase->confirms = true;
+        return EXIT_DONE;
+    case OPTION_WAIT:
+        return text_to_number(optarg, 0, 86400, &erase->wait_seconds)
+                   ? EXIT_DONE
+                   : output_failure(COMMAND, EXIT_USAGE, NULL, "--wait takes 0 to 86400 seconds");
+    default:
+        return sr_remote_option(&erase->remote, option, optarg);
+    }
+}
+
+static int parse_options(int argc, char **argv, struct erase *erase)
+{
+    static const struct option options[] = {REMOTE_OPTIONS,
+                                            {"reason", required_argument, NULL, OPTION_REASON},
+                                            {"yes", no_argument, NULL, OPTION_YES},
+                                            {"wait", required_argument, NULL, OPTION_WAIT},
+                                            {"status", no_argument, NULL, OPTION_STATUS},
+                                            {"cancel", no_argument, NULL, OPTION_CANCEL},
+                                            {"confirm", no_argument, NULL, OPTION_CONFIRM},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {NULL, 0, NULL, 0}};
+    for (int option; (option = options_next(argc, argv, options, print_help)) != -1;) {
+        if (parse_option(erase, option) != EXIT_DONE) {
+            return EXIT_USAGE;
+        }
+    }
+    if (erase->only_status ? optind < argc : optind + 1 != argc || erase->reason == NULL) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL,
+                              "it takes one SUBJECT and --reason TEXT, or --status");
+    }
+    if (erase->only_status + erase->cancels + erase->confirms > 1) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL,
+                              "--status, --cancel, and --confirm exclude each other");
+    }
+    erase->subject = argv[optind];
+    return EXIT_DONE;
+}
+
+/* Earlier answers are gone afterwards. */
+static bool fetch_status(struct erase *erase)
+{
+    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
+    sr_arena_reset(&erase->remote.arena);
+    erase->status = (const Strongroom__V1__ErasureStatusResponse *)sr_remote_call(
+        &erase->remote, SERVICE "Status", REMOTE_READ, &request.base,
+        &strongroom__v1__erasure_status_response__descriptor, NULL, &erase->err);
+    if (erase->status != NULL && erase->status->state == NULL) {
+        erase->status = NULL;
+        (void)sr_err_set(&erase->err, SR_FORMAT, "an answer without a record");
+    }
+    return erase->status != NULL;
+}
+
+/* ---- Erasing ---- */
+
+/* Say what this erasure cannot reach. False: no pattern names the subject. */
+static bool warn_of_limits(const Strongroom__ErasureState *state, const char *subject)
+{
+    size_t at = 0;
+    while (at < state->n_patterns &&
+           sr_subject_size(state->patterns[at]->text, sr_bytes_of(subject)) != strlen(subject)) {
+        at++;
+    }
+    if (at == state->n_patterns) {
+        return false;
+    }
+    if (state->patterns[at]->is_late) {
+        output_warning(
+            "values that were written up to revision %" PRId64
+            " are older than the pattern. If the subject has any, destroying its key "
+            "compacts the history of ALL records, and backups keep them until they expire",
+            state->patterns[at]->revision);
+    }
+    for (size_t i = 0; i < state->n_previous_clusters; i++) {
+        output_warning("this cluster was made from cluster %016" PRIx64
+                       ", whose disks and targets have the key, too, unless they were cleared",
+                       state->previous_clusters[i]);
+    }
+    return true;
+}
+
+static bool is_confirmed(const char *subject)
+{
+    char line[SR_KEY_BYTES_MAX + 2] = "";
+    if (isatty(STDIN_FILENO) != 1) {
+        return false;
+    }
+    fputs("Once their key is destroyed, no backup can bring these records back.\nType the subject "
+          "again: ",
+          stderr);
+    if (fgets(line, sizeof(line), stdin) == NULL) {
+        return false;
+    }
+    line[strcspn(line, "\n")] = 0;
+    return strcmp(line, subject) == 0;
+}
+
+/* Whether a restore from any target sees the request or cancellation of @key_epoch. */
+static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *status,
+                                uint32_t key_epoch)
+{
+    size_t missing = 0;
+    for (size_t i = 0; i < status->n_holders; i++) {
+        missing += status->holders[i]->is_target;
+        for (size_t k = 0; status->holders[i]->is_target && k < status->state->n_targets; k++) {
+            const Strongroom__ErasureTarget *target = status->state->targets[k];
+            missing -= strcmp(target->name, status->holders[i]->name) == 0 &&
+                       target->key_epoch >= key_epoch;
+        }
+    }
+    return missing == 0;
+}
+
+static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result)
+{
+    uint64_t deadline_ns =
+        sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
+    bool is_uploaded = false;
+    while (!(is_uploaded = fetch_status(erase) && all_targets_updated(erase->status, key_epoch)) &&
+           sr_clock_monotonic_ns() < deadline_ns) {
+        (void)usleep(POLL_MS * 1000);
+    }
+    json_object_set_new(result, "uploaded", json_boolean(is_uploaded));
+    json_object_set_new(result, "complete", json_false());
+    output_result(
+        result, "%s",
+        erase->cancels
+            ? ""
+            : "until then, --cancel undoes this, and a second administrator can --confirm it\n");
+    if (is_uploaded || erase->wait_seconds == 0) {
+        return EXIT_DONE;
+    }
+    return output_failure(
+        COMMAND, EXIT_UNKNOWN, "`" COMMAND " --status` prints the problems of targets",
+        "this is in effect, but has not reached all backup targets: a restore would undo it");
+}
+
+static int await_completion(struct erase *erase, uint64_t number, json_t *result)
+{
+    uint64_t deadline_ns =
+        sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
+    bool is_complete = false;
+    while (!(is_complete = fetch_status(erase) && erase->status->state->completed >= number) &&
+           sr_clock_monotonic_ns() < deadline_ns) {
+        (void)usleep(POLL_MS * 1000);
+    }
+    json_object_set_new(result, "holders", erase_print_holders(erase->status, number));
+    json_object_set_new(result, "readable_backups", erase_print_readable(erase->status));
+    json_object_set_new(result, "complete", json_boolean(is_complete));
+    output_result(result, "%s. The names of the records stay in backups and in the audit log\n",
+                  is_complete ? "complete" : "not complete yet");
+    if (is_complete || erase->wait_seconds == 0) {
+        return EXIT_DONE;
+    }
+    return output_failure(COMMAND, EXIT_UNKNOWN,
+                          "see docs/operations/erasure.md, and follow it with `" COMMAND
+                          " --status`",
+                          "the records are deleted, but their key is not destroyed everywhere yet");
+}
+
+static int erase_subject(struct erase *erase)
+{
+    if (!erase->cancels && !warn_of_limits(erase->status->state, erase->subject)) {
+        return output_failure(COMMAND, EXIT_USAGE,
+                              "`" COMMAND
+                              " --status` prints the patterns. A subject ends with a slash",
+                              "no pattern names this subject");
+    }
+    if (!erase->cancels && !erase->assume_yes && !is_confirmed(erase->subject)) {
+        return output_failure(COMMAND, EXIT_USAGE, "confirm it at a terminal, or say --yes",
+                              "nothing was erased");
+    }
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = (ProtobufCBinaryData){strlen(erase->subject), (uint8_t *)erase->subject};
+    request.reason = erase->reason;
+    const char *method = erase->cancels    ? SERVICE "Cancel"
+                         : erase->confirms ? SERVICE "Confirm"
+                                           : SERVICE "Erase";
+    const Strongroom__V1__EraseResponse *response =
+        (const Strongroom__V1__EraseResponse *)sr_remote_call(
+            &erase->remote, method, REMOTE_CHANGE, &request.base,
+            &strongroom__v1__erase_response__descriptor, NULL, &erase->err);
+    if (response != NULL && response->hidden != NULL) {
+        if (!erase->cancels && response->hidden->records == 0) {
+            output_warning("this subject has no current records: is it spelled right?");
+        }
+        return await_targets(erase, response->key_epoch,
+                             erase_print_hidden(response->hidden, erase->cancels));
+    }
+    if (response == NULL || response->erasure == NULL) {
+        return sr_remote_fail(&erase->remote, &erase->err);
+    }
+    if (!response->erasure->had_key && response->erasure->records == 0) {
+        output_warning("this subject had neither a key nor records: is it spelled right?");
+    }
+    return await_completion(erase, response->erasure->number,
+                            erase_print_entry("erased", response->erasure));
+}
+
+int command_erase(int argc, char **argv)
+{
+    struct erase erase = {.remote = {.command = COMMAND}, .wait_seconds = 120};
+    int code = parse_options(argc, argv, &erase);
+    if (code == EXIT_DONE) {
+        code = sr_remote_open(&erase.remote, COMMAND);
+    }
+    if (code == EXIT_DONE && !fetch_status(&erase)) {
+        code = sr_remote_fail(&erase.remote, &erase.err);
+    } else if (code == EXIT_DONE && erase.only_status) {
+        erase_print_status(erase.status);
+    } else if (code == EXIT_DONE) {
+        code = erase_subject(&erase);
+    }
+    sr_remote_close(&erase.remote);
+    return code;
+}

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom export: writes records as lines of JSON. A file gets its name only when it is whole
+ * and durable, so nobody takes a part for all.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "client/cli/command.h"
+#include "client/cli/kv/records.h"
+#include "client/cli/progress.h"
+
+#define FILE_HINT "name a new file, on a disk that has room"
+
+static void print_help(void)
+{
+    fputs("usage: strongroom export [PREFIX] [--file FILE] [OPTION]...\n"
+          "\n"
+          "Prints the records whose keys begin with PREFIX, all of one revision, as a line of\n"
+          "JSON each. Bytes that are no text are in base64. `strongroom import` reads them back.\n"
+          "An export is in the clear, and has no history, users or leases: it is no backup.\n"
+          "\n"
+          "  --file FILE          write the new FILE with mode 0600. Until it is whole, its name\n"
+          "                       is FILE.partial\n"
+          "  --revision N         export what was there at this revision\n"
+          "  --stale              export what one node has, even without a majority\n" REMOTE_HELP,
+          stdout);
+}
+
+/* Write all of the stream to @out. */
+static int write_records(struct command_context *ctx, FILE *out, struct progress *progress)
+{
+    bool is_terminal = out == stdout && output_is_terminal();
+    while (!ferror(out) &&
+           strongroom_next(ctx->stream, NULL, command_result(ctx)) == STRONGROOM_OK) {
+        for (size_t i = 0; i < ctx->result->record_count; i++) {
+            output_object_to(out, records_json(&ctx->result->records[i], true));
+        }
+        if (!is_terminal) {
+            progress_add(progress, (int64_t)ctx->result->record_count);
+        }
+    }
+    int failure = fflush(out) != 0 || ferror(out) ? errno : 0;
+    progress_clear();
+    if (ferror(out)) {
+        errno = failure;
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "write: %m");
+    }
+    return ctx->result->code == STRONGROOM_END ? EXIT_DONE : command_fail(ctx);
+}
+
+/* Some file systems can do only one of these. Neither replaces a file. */
+static bool rename_no_replace(const char *from, const char *to)
+{
+    return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 || link(from, to) == 0;
+}
+
+static int write_file(struct command_context *ctx, struct progress *progress)
+{
+    char partial[PATH_MAX + sizeof(".partial")];
+    struct sr_err err = {0};
+    snprintf(partial, sizeof(partial), "%s.partial", ctx->file);
+    if (access(ctx->file, F_OK) == 0) {
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s exists already", ctx->file);
+    }
+    FILE *out = fopen(partial, "wxe");
+    if (out == NULL) {
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s: %m", partial);
+    }
+    int code = write_records(ctx, out, progress);
+    if (code == EXIT_DONE && (fsync(fileno(out)) != 0 || !rename_no_replace(partial, ctx->file))) {
+        code = output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s: %m", ctx->file);
+    }
+    (void)fclose(out);
+    unlink(partial);
+    if (code == EXIT_DONE && sr_file_sync_parent(ctx->file, &err) != SR_OK) {
+        code = output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s", err.text);
+    }
+    return code;
+}
+
+static int export_records(struct command_context *ctx)
+{
+    struct strongroom *client = command_client(ctx);
+    ctx->options.flags |= STRONGROOM_PREFIX;
+    if (strongroom_range(client, command_arg(ctx, 0), &ctx->stream, &ctx->options,
+                         command_result(ctx)) != STRONGROOM_OK) {
+        return command_fail(ctx);
+    }
+    json_int_t revision = ctx->result->revision;
+    json_int_t count = ctx->result->count;
+    struct progress progress = {.verb = "exported", .total = count};
+    int code =
+        ctx->file != NULL ? write_file(ctx, &progress) : write_records(ctx, stdout, &progress);
+    if (code == EXIT_DONE && ctx->file != NULL) {
+        output_result(json_pack("{sI sI}", "exported", count, "revision", revision),
+                      "exported %lld records of revision %lld\n", count, revision);
+    } else if (code == EXIT_DONE && isatty(STDERR_FILENO)) {
+        fprintf(stderr, "exported %lld records of revision %lld\n", count, revision);
+    }
+    return code;
+}
+
+int command_export(int argc, char **argv)
+{
+    static const struct action actions[] = {{NULL, 0, 1, "file revision stale", export_records},
+                                            {0}};
+    return command_run(argc, argv, print_help, actions);
+}

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom import FILE: reads lines of JSON, and writes their records. A file is read twice, so
+ * that a bad line is found before anything is written. A pipe cannot be.
+ */
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/kv/loader.h"
+
+#define CHUNK_BYTES    65536
+#define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
+#define IDLE_FLUSH_MS  50 /* after so long without input, a batch goes as it is */
+
+/* One pass over the input. */
+struct pass {
+    struct command_context *ctx;
+    int fd;
+    struct loader *loader; /* NULL: it only checks */
+    struct progress checked;
+    int64_t lines;
+    int64_t leased; /* records that were left out */
+    struct sr_buf key;
+    struct sr_buf value;
+};
+
+static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    if (text_from_json(object, "key", &pass->key, err) != SR_OK ||
+        text_from_json(object, "value", &pass->value, err) != SR_OK) {
+        return err->status;
+    }
+    if (pass->key.size == 0 || pass->key.size > SR_KEY_BYTES_MAX) {
+        return sr_err_set(err, SR_INVALID, "the key must have 1 to %d bytes", SR_KEY_BYTES_MAX);
+    }
+    if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
+        return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
+    }
+    if (json_is_string(json_object_get(object, "lease")) && !pass->ctx->with_leased) {
+        pass->leased++;
+    } else if (pass->loader == NULL) {
+        progress_add(&pass->checked, 1);
+    } else {
+        loader_put(pass->loader, text_of(&pass->key), text_of(&pass->value));
+    }
+    return SR_OK;
+}
+
+static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
+{
+    pass->lines++;
+    while (line.size > 0 && isspace(line.data[line.size - 1])) {
+        line.size--;
+    }
+    if (line.size == 0) {
+        return SR_OK;
+    }
+    struct sr_json_tree tree;
+    int status = sr_json_parse(line, &tree, err);
+    if (status == SR_OK) {
+        status = tree.size == line.size
+                     ? process_record(pass, tree.root, err)
+                     : sr_err_set(err, SR_INVALID, "something follows the record");
+    }
+    json_decref(tree.root);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "line %" PRId64, pass->lines);
+}
+
+/* Take the whole lines of @text, and leave the rest in it. */
+static int process_lines(struct pass *pass, struct sr_buf *text, struct sr_err *err)
+{
+    const uint8_t *end = NULL;
+    size_t at = 0;
+    while ((end = memchr(text->data + at, '\n', text->size - at)) != NULL) {
+        struct sr_bytes line = {text->data + at, (size_t)(end - text->data) - at};
+        if (process_line(pass, line, err) != SR_OK) {
+            return err->status;
+        }
+        at += line.size + 1;
+    }
+    sr_buf_consume(text, at);
+    return text->size <= LINE_BYTES_MAX
+               ? SR_OK
+               : sr_err_set(err, SR_LIMIT, "line %" PRId64 ": it has more than 10 MiB",
+                            pass->lines + 1);
+}
+
+/* Serve the client until there is input. False: a write has failed. */
+static bool await_input(struct pass *pass)
+{
+    while (pass->loader->exit_code == EXIT_DONE &&
+           !command_poll(pass->ctx, pass->fd, IDLE_FLUSH_MS)) {
+        if (pass->loader->in_flight == 0) {
+            loader_flush(pass->loader);
+        }
+    }
+    return pass->loader->exit_code == EXIT_DONE;
+}
+
+static int run_pass(struct pass *pass, struct sr_err *err)
+{
+    struct sr_buf text = {0};
+    int status = SR_OK;
+    ssize_t size = 1;
+    while (status == SR_OK && size > 0 && (pass->loader == NULL || await_input(pass))) {
+        sr_buf_reserve(&text, CHUNK_BYTES);
+        size = read(pass->fd, text.data + text.size, CHUNK_BYTES);
+        if (size < 0) {
+            status = sr_err_errno(err, SR_IO, errno, "read");
+        } else if (size == 0) {
+            status = process_line(pass, (struct sr_bytes){text.data, text.size}, err);
+        } else {
+            text.size += (size_t)size;
+            status = process_lines(pass, &text, err);
+        }
+    }
+    progress_clear();
+    sr_buf_wipe(&text);
+    sr_buf_wipe(&pass->key);
+    sr_buf_wipe(&pass->value);
+    return status;
+}
+
+static int import_from(struct command_context *ctx, int fd, const char *name)
+{
+    struct sr_err err = {0};
+    struct pass check = {.ctx = ctx, .fd = fd, .checked = {.verb = "checked"}};
+    off_t start = lseek(fd, 0, SEEK_CUR);
+    if (start >= 0 && (run_pass(&check, &err) != SR_OK || lseek(fd, start, SEEK_SET) != start)) {
+        return output_failure(ctx->command, EXIT_USAGE,
+                              "nothing is written: mend the file, and import it again", "%s: %s",
+                              name, err.text);
+    }
+    struct loader loader;
+    struct pass pass = {.ctx = ctx, .fd = fd, .loader = &loader};
+    loader_open(&loader, ctx, check.checked.done);
+    int status = run_pass(&pass, &err);
+    if (loader_close(&loader) != EXIT_DONE) {
+        return loader.exit_code;
+    }
+    if (status != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "the lines before it are written: mend it, and import the rest",
+                              "%s: %s", name, err.text);
+    }
+    json_int_t count = loader.progress.done;
+    output_result(json_pack("{sI sI}", "imported", count, "left_out", (json_int_t)pass.leased),
+                  "imported %lld records\n", count);
+    if (pass.leased > 0) {
+        output_result(NULL, "left out %" PRId64 " that had a lease; --with-leased takes them\n",
+                      pass.leased);
+    }
+    return EXIT_DONE;
+}
+
+static int import_file(struct command_context *ctx)
+{
+    const char *path = ctx->args[0];
+    if (strcmp(path, "-") == 0) {
+        return import_from(ctx, STDIN_FILENO, "standard input");
+    }
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "open %s: %m", path);
+    }
+    int code = import_from(ctx, fd, path);
+    close(fd);
+    return code;
+}
+
+int command_import_records(int argc, char **argv, void (*print_help)(void))
+{
+    static const struct action actions[] = {{NULL, 1, 1, "with-leased", import_file}, {0}};
+    return command_run(argc, argv, print_help, actions);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A long table is printed in parts, each with its titles, so that its memory is bounded.
+ */
+#include "client/cli/kv/records.h"
+
+#include <inttypes.h>
+
+#define ROWS_MAX        1000
+#define SHOWN_BYTES_MAX 72 /* of a value in a table */
+
+json_t *records_json(const struct strongroom_record *record, bool has_value)
+{
+    json_t *object = text_to_json(json_object(), "key", record->key);
+    if (has_value) {
+        text_to_json(object, "value", record->value);
+    }
+    json_object_set_new(object, "create_revision", json_integer(record->create_revision));
+    json_object_set_new(object, "mod_revision", json_integer(record->mod_revision));
+    json_object_set_new(object, "version", json_integer(record->version));
+    if (record->lease != 0) {
+        json_object_set_new(object, "lease", text_json_id((uint64_t)record->lease));
+    }
+    return object;
+}
+
+static void add_value(struct output_table *table, size_t column, struct strongroom_bytes value)
+{
+    char rest[40] = "";
+    if (value.size > SHOWN_BYTES_MAX) {
+        snprintf(rest, sizeof(rest), "... (%zu bytes)", value.size);
+        value.size = SHOWN_BYTES_MAX;
+        while (value.size > SHOWN_BYTES_MAX - 3 && (value.data[value.size] & 0xc0) == 0x80) {
+            value.size--; /* do not cut a character */
+        }
+    }
+    output_table_add(table, column, value);
+    output_table_add(table, column, strongroom_text(rest));
+}
+
+static void add_row(struct output_table *table, const struct strongroom_record *record,
+                    bool has_value)
+{
+    static const char *const titles[] = {"KEY", "VERSION", "REVISION", "VALUE"};
+    if (table->rows == 0 || table->rows > ROWS_MAX) {
+        output_table_close(table);
+        output_table_open(table, titles, has_value ? 4 : 3);
+    }
+    output_table_row(table);
+    output_table_add(table, 0, record->key);
+    output_table_set(table, 1, "%" PRId64, record->version);
+    output_table_set(table, 2, "%" PRId64, record->mod_revision);
+    if (has_value) {
+        add_value(table, 3, record->value);
+    }
+}
+
+void records_print(struct output_table *table, const struct strongroom_record *records,
+                   size_t count, bool has_values)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (output_is_json()) {
+            output_object(records_json(&records[i], has_values));
+        } else if (output_is_terminal()) {
+            add_row(table, &records[i], has_values);
+        } else {
+            text_print(records[i].key, false);
+            fputs(has_values ? "\t" : "", stdout);
+            text_print(records[i].value, false);
+            putchar('\n');
+        }
+    }
+}

@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom txn. Each keyword takes a fixed number of words. So a key or value is never mistaken
+ * for a keyword, whatever it is.
+ */
+#include <ctype.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <string.h>
+
+#include "client/cli/command.h"
+#include "client/cli/input.h"
+#include "client/cli/kv/records.h"
+#include "proto/limits.h"
+
+#define TEXT_BYTES_MAX ((size_t)4 * 1024 * 1024)
+#define WORDS_MAX      2048 /* the largest transaction has fewer */
+
+static void print_help(void)
+{
+    fputs("usage: strongroom txn [CONDITION]... [then] [OPERATION]... [else OPERATION...]\n"
+          "       strongroom txn [--file FILE] [OPTION]...\n"
+          "\n"
+          "Runs several operations as one step. If a condition does not hold, those after `else`\n"
+          "run instead, and the exit code is 4. Without arguments, the same words come from\n"
+          "standard input. There, a word in double quotes is a string of JSON.\n"
+          "\n"
+          "    strongroom txn if version bed/7 = 0 then put bed/7 ann else get bed/7\n"
+          "\n"
+          "  if FIELD KEY RELATION VALUE\n"
+          "                       a condition. FIELD is value, version, create_revision,\n"
+          "                       mod_revision or lease. RELATION is =, !=, < or >. A record\n"
+          "                       that does not exist has the version 0\n"
+          "  put KEY VALUE        write a record\n"
+          "  get KEY              read a record\n"
+          "  del KEY              delete a record\n"
+          "  range PREFIX         read all records whose keys begin so\n"
+          "  del-prefix PREFIX    delete them\n"
+          "\n"
+          "  --file FILE          take the words from FILE\n"
+          "  --lease ID           delete what is put when this lease ends\n" WRITE_HELP REMOTE_HELP,
+          stdout);
+}
+
+enum keyword { IF, THEN, ELSE, PUT, GET, RANGE, DEL, DEL_PREFIX, KEYWORD_COUNT };
+static const char *const keywords[] = {"if",  "then",  "else", "put",
+                                       "get", "range", "del",  "del-prefix"};
+static const size_t argument_counts[] = {4, 0, 0, 2, 1, 1, 1, 1};
+
+struct script {
+    json_t *words;       /* strings of any bytes */
+    size_t at;           /* the keyword that is being read */
+    enum keyword branch; /* IF, THEN or ELSE */
+    int64_t lease;
+    struct strongroom_txn *txn;
+    enum keyword operations[2][SR_TXN_OPS_MAX]; /* of THEN, and of ELSE */
+    size_t counts[2];
+};
+
+/* ---- Words ---- */
+
+static int split_words(struct sr_bytes text, json_t *words, struct sr_err *err)
+{
+    for (size_t at = 0, size = 0; at < text.size; at += size) {
+        size = 1;
+        if (text.data[at] == '"') {
+            struct sr_json_tree tree;
+            if (sr_json_parse((struct sr_bytes){text.data + at, text.size - at}, &tree, err) !=
+                SR_OK) {
+                return sr_err_prefix(err, "word %zu", json_array_size(words) + 1);
+            }
+            json_array_append_new(words, tree.root);
+            size = tree.size;
+        } else if (!isspace(text.data[at])) {
+            while (at + size < text.size && !isspace(text.data[at + size])) {
+                size++;
+            }
+            json_array_append_new(words, json_stringn_nocheck((const char *)text.data + at, size));
+        }
+        if (json_array_size(words) > WORDS_MAX) {
+            return sr_err_set(err, SR_LIMIT, "there are more than %d words", WORDS_MAX);
+        }
+    }
+    return json_array_size(words) > 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the input is empty");
+}
+
+static int read_words(const struct command_context *ctx, json_t *words, struct sr_err *err)
+{
+    for (int i = 0; i < ctx->arg_count; i++) {
+        json_array_append_new(words, json_string_nocheck(ctx->args[i]));
+    }
+    if (ctx->arg_count > 0) {
+        return ctx->file == NULL
+                   ? SR_OK
+                   : sr_err_set(err, SR_INVALID, "arguments and --file exclude each other");
+    }
+    struct sr_buf text = {0};
+    int status = input_read(ctx->file, TEXT_BYTES_MAX, &text, err);
+    if (status == SR_OK) {
+        status = split_words((struct sr_bytes){text.data, text.size}, words, err);
+    }
+    sr_buf_wipe(&text);
+    return status;
+}
+
+/* The word @offset after the keyword. A zero follows it. */
+static struct strongroom_bytes word_at(const struct script *script, size_t offset)
+{
+    const json_t *word = json_array_get(script->words, script->at + offset);
+    return (struct strongroom_bytes){json_string_value(word), json_string_length(word)};
+}
+
+static int index_of(struct strongroom_bytes word, const char *const *names, int count)
+{
+    while (--count >= 0 && strcmp(word.data, names[count]) != 0) {
+    }
+    return count;
+}
+
+/* ---- The transaction. These return what is wrong, or NULL. ---- */
+
+static const char *add_condition(struct script *script)
+{
+    /* In the order of the library's enums. That of fields leaves a gap for the value. */
+    static const char *const fields[] = {"version", "create_revision", "mod_revision", "value",
+                                         "lease"};
+    static const char *const relations[] = {"=", ">", "<", "!="};
+    int field = index_of(word_at(script, 1), fields, 5);
+    int relation = index_of(word_at(script, 3), relations, 4);
+    struct strongroom_bytes value = word_at(script, 4);
+    int64_t number = 0;
+    if (field < 0 || relation < 0) {
+        return field < 0 ? "the field is not value, version, create_revision, mod_revision or lease"
+                         : "the relation is not =, !=, < or >";
+    }
+    if (strcmp(fields[field], "value") == 0) {
+        strongroom_txn_if_value(script->txn, word_at(script, 2), relation, value);
+        return NULL;
+    }
+    if (field == STRONGROOM_LEASE_OF ? !text_to_lease(value.data, &number)
+                                     : !text_to_number(value.data, 0, INT64_MAX, &number)) {
+        return "this field is compared with a number";
+    }
+    strongroom_txn_if(script->txn, field, word_at(script, 2), relation, number);
+    return NULL;
+}
+
+static const char *add_operation(struct script *script, enum keyword keyword)
+{
+    struct strongroom_bytes key = word_at(script, 1);
+    struct strongroom_options options = {
+        .flags = keyword == RANGE || keyword == DEL_PREFIX ? STRONGROOM_PREFIX : 0};
+    bool is_else = script->branch == ELSE;
+    if (key.size == 0 && keyword != RANGE) {
+        return "the key is empty";
+    }
+    if (script->counts[is_else] == SR_TXN_OPS_MAX) {
+        return "a branch has more than 128 operations";
+    }
+    script->branch = is_else ? ELSE : THEN;
+    script->operations[is_else][script->counts[is_else]++] = keyword;
+    if (keyword == PUT) {
+        options.lease = script->lease;
+        strongroom_txn_put(script->txn, key, word_at(script, 2), &options);
+    } else if (keyword == GET || keyword == RANGE) {
+        strongroom_txn_get(script->txn, key, &options);
+    } else {
+        strongroom_txn_delete(script->txn, key, &options);
+    }
+    return NULL;
+}
+
+static const char *add_clause(struct script *script, enum keyword keyword)
+{
+    if (script->at + argument_counts[keyword] >= json_array_size(script->words)) {
+        return "too few words follow";
+    }
+    if (keyword > ELSE) {
+        return add_operation(script, keyword);
+    }
+    if (keyword == IF && script->branch == IF) {
+        return add_condition(script);
+    }
+    if (keyword <= script->branch) {
+        return "the order is if, then, else";
+    }
+    if (keyword == ELSE) {
+        strongroom_txn_else(script->txn);
+    }
+    script->branch = keyword;
+    return NULL;
+}
+
+static int build_txn(struct script *script, struct sr_err *err)
+{
+    while (script->at < json_array_size(script->words)) {
+        int keyword = index_of(word_at(script, 0), keywords, KEYWORD_COUNT);
+        if (keyword < 0) {
+            return sr_err_set(err, SR_INVALID,
+                              "word %zu is not if, then, else, put, get, range, del or del-prefix",
+                              script->at + 1);
+        }
+        const char *error = add_clause(script, keyword);
+        if (error != NULL) {
+            return sr_err_set(err, SR_INVALID, "word %zu, %s: %s", script->at + 1,
+                              keywords[keyword], error);
+        }
+        script->at += 1 + argument_counts[keyword];
+    }
+    return SR_OK;
+}
+
+/* ---- The answer ---- */
+
+static json_t *response_json(enum keyword keyword, const struct strongroom_response *response)
+{
+    json_t *records = keyword == GET || keyword == RANGE ? json_array() : NULL;
+    for (size_t i = 0; i < response->record_count; i++) {
+        json_array_append_new(records, records_json(&response->records[i], true));
+    }
+    return json_pack("{ss so* so*}", "operation", keywords[keyword], "records", records, "deleted",
+                     keyword >= DEL ? json_integer(response->count) : NULL);
+}
+
+static int commit_txn(struct command_context *ctx, const struct script *script)
+{
+    struct strongroom *client = command_client(ctx);
+    ctx->options.lease = 0;
+    if (strongroom_commit(client, script->txn, &ctx->options, command_result(ctx)) !=
+        STRONGROOM_OK) {
+        return command_fail(ctx);
+    }
+    const struct strongroom_result *result = ctx->result;
+    bool is_else = !result->succeeded;
+    json_t *responses = json_array();
+    struct output_table table = {0};
+    output_result(NULL, "%s at revision %" PRId64 "\n",
+                  is_else ? "a condition did not hold" : "succeeded", result->revision);
+    for (size_t i = 0; i < result->response_count && i < script->counts[is_else]; i++) {
+        const struct strongroom_response *response = &result->responses[i];
+        if (output_is_json()) {
+            json_array_append_new(responses,
+                                  response_json(script->operations[is_else][i], response));
+        } else {
+            records_print(&table, response->records, response->record_count, true);
+        }
+    }
+    output_table_close(&table);
+    output_result(json_pack("{sb sI so}", "succeeded", !is_else, "revision",
+                            (json_int_t)result->revision, "responses", responses),
+                  "");
+    return is_else ? EXIT_CONFLICT : EXIT_DONE;
+}
+
+static int run_txn(struct command_context *ctx)
+{
+    struct script script = {
+        .words = json_array(), .lease = ctx->options.lease, .txn = strongroom_txn_new()};
+    struct sr_err err = {0};
+    int code = read_words(ctx, script.words, &err) == SR_OK && build_txn(&script, &err) == SR_OK
+                   ? commit_txn(ctx, &script)
+                   : output_failure(ctx->command, EXIT_USAGE, NULL, "%s", err.text);
+    strongroom_txn_free(script.txn);
+    json_decref(script.words);
+    return code;
+}
+
+int command_txn(int argc, char **argv)
+{
+    static const struct action actions[] = {{NULL, 0, INT_MAX, "file lease fence repeat", run_txn},
+                                            {0}};
+    return command_run(argc, argv, print_help, actions);
+}

@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom lease. Ids are hexadecimal, as etcdctl has them.
+ */
+#include <inttypes.h>
+
+#include "client/cli/command.h"
+#include "proto/lease.pb-c.h"
+
+static void print_help(void)
+{
+    fputs(
+        "usage: strongroom lease grant DURATION [OPTION]...\n"
+        "       strongroom lease renew|keep-alive|get ID [OPTION]...\n"
+        "       strongroom lease revoke ID [--repeat ID] [OPTION]...\n"
+        "       strongroom lease list [OPTION]...\n"
+        "\n"
+        "When a lease ends, the records that were put with it are deleted. Exits with 3 if\n"
+        "there is no such lease.\n"
+        "\n"
+        "    strongroom put on-call/ann yes --lease \"$(strongroom lease grant 1h)\"\n"
+        "\n"
+        "  grant       make a lease for a time such as 90 (seconds), 15m, 1h, or 7d; print its id\n"
+        "  renew       let its time begin again\n"
+        "  keep-alive  renew it until interrupted. Exits with 6 if it ends all the same\n"
+        "  get         print the time that it has left, and its keys\n"
+        "  revoke      end it now\n"
+        "  list        print the ids of all leases\n"
+        "\n"
+        "  --repeat ID          after exit code 5: find out what became of that "
+        "write\n" REMOTE_HELP,
+        stdout);
+}
+
+typedef enum strongroom_code lease_call(struct strongroom *client, int64_t lease,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret);
+
+/* Call @function for the lease that the command line names. Returns the exit code. */
+static int call_for_lease(struct command_context *ctx, lease_call *function)
+{
+    int64_t lease = 0;
+    if (!text_to_lease(ctx->args[0], &lease)) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL, "ID is not a hexadecimal id");
+    }
+    struct strongroom *client = command_client(ctx);
+    return function(client, lease, &ctx->options, command_result(ctx)) == STRONGROOM_OK
+               ? EXIT_DONE
+               : command_fail(ctx);
+}
+
+static json_t *lease_json(const struct strongroom_result *result)
+{
+    return json_pack("{so sI}", "lease", text_json_id((uint64_t)result->lease), "ttl_seconds",
+                     (json_int_t)result->ttl_seconds);
+}
+
+static int grant_lease(struct command_context *ctx)
+{
+    int64_t seconds = 0;
+    if (!text_to_seconds(ctx->args[0], INT64_MAX, &seconds)) {
+        return output_failure(ctx->command, EXIT_USAGE, NULL,
+                              "DURATION is not a number of seconds, or a number with m, h, or d");
+    }
+    struct strongroom *client = command_client(ctx);
+    ctx->options.flags = STRONGROOM_NO_RENEWAL;
+    enum strongroom_code code =
+        strongroom_lease_grant(client, seconds, &ctx->options, command_result(ctx));
+    if (code == STRONGROOM_OUTCOME_UNKNOWN) {
+        return output_failed_call(ctx->command, ctx->result,
+                                  "run it again: a lease that nobody uses expires");
+    }
+    if (code != STRONGROOM_OK) {
+        return command_fail(ctx);
+    }
+    output_result(lease_json(ctx->result), "%" PRIx64 "\n", (uint64_t)ctx->result->lease);
+    return EXIT_DONE;
+}
+
+static int renew_lease(struct command_context *ctx)
+{
+    int code = call_for_lease(ctx, strongroom_lease_renew);
+    if (code == EXIT_DONE) {
+        output_result(lease_json(ctx->result), "renewed for %" PRId64 " seconds\n",
+                      ctx->result->ttl_seconds);
+    }
+    return code;
+}
+
+static int keep_lease_alive(struct command_context *ctx)
+{
+    int code = renew_lease(ctx);
+    (void)fflush(stdout);
+    ctx->options.timeout_ms = STRONGROOM_FOREVER;
+    return code == EXIT_DONE ? call_for_lease(ctx, strongroom_lease_wait) : code;
+}
+
+static int get_lease(struct command_context *ctx)
+{
+    int code = call_for_lease(ctx, strongroom_lease_info);
+    if (code != EXIT_DONE) {
+        return code;
+    }
+    const struct strongroom_result *result = ctx->result;
+    json_t *records = json_array();
+    output_result(NULL, "%" PRId64 " of %" PRId64 " seconds are left\n", result->ttl_seconds,
+                  result->number);
+    for (size_t i = 0; i < result->record_count; i++) {
+        if (output_is_json()) {
+            json_array_append_new(records,
+                                  text_to_json(json_object(), "key", result->records[i].key));
+        } else {
+            text_print(result->records[i].key, false);
+            putchar('\n');
+        }
+    }
+    output_result(json_pack("{ss sI sI so}", "lease", ctx->args[0], "ttl_seconds",
+                            (json_int_t)result->ttl_seconds, "granted_seconds",
+                            (json_int_t)result->number, "records", records),
+                  "");
+    return EXIT_DONE;
+}
+
+static int revoke_lease(struct command_context *ctx)
+{
+    int code = call_for_lease(ctx, strongroom_lease_revoke);
+    if (code == EXIT_DONE) {
+        output_result(json_pack("{ss}", "revoked", ctx->args[0]), "revoked %s\n", ctx->args[0]);
+    }
+    return code;
+}
+
+static int list_leases(struct command_context *ctx)
+{
+    Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
+    const Etcdserverpb__LeaseLeasesResponse *response =
+        command_call(ctx, "/etcdserverpb.Lease/LeaseLeases", REMOTE_READ, &request.base,
+                     &etcdserverpb__lease_leases_response__descriptor);
+    for (size_t i = 0; i < response->n_leases; i++) {
+        uint64_t id = (uint64_t)response->leases[i]->id;
+        output_result(json_pack("{so}", "lease", text_json_id(id)), "%" PRIx64 "\n", id);
+    }
+    return EXIT_DONE;
+}
+
+int command_lease(int argc, char **argv)
+{
+    static const struct action actions[] = {{"grant", 1, 1, "", grant_lease},
+                                            {"renew", 1, 1, "", renew_lease},
+                                            {"keep-alive", 1, 1, "", keep_lease_alive},
+                                            {"get", 1, 1, "", get_lease},
+                                            {"revoke", 1, 1, "repeat", revoke_lease},
+                                            {"list", 0, 0, "", list_leases},
+                                            {0}};
+    return command_run(argc, argv, print_help, actions);
+}

@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom dev runs a throw-away node, until a signal comes or for as long as a command runs.
+ * Signals are blocked and waited for, so there is no handler.
+ */
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "client/cli/commands.h"
+#include "client/cli/lock/child.h"
+#include "client/cli/maintenance/dev_node.h"
+#include "client/cli/maintenance/dev_proxy.h"
+#include "client/cli/maintenance/dev_users.h"
+#include "client/cli/options.h"
+#include "client/cli/output.h"
+#include "client/cli/text.h"
+
+#define NAME         "strongroom dev"
+#define START_MS_MAX 60000
+#define CONTINUE     (-1) /* in place of an exit code */
+
+struct dev {
+    struct dev_settings settings;
+    struct dev_users users;
+    char **command; /* NULL: none */
+    sigset_t signals;
+    sigset_t saved_mask;
+    uint64_t started_ns;
+    struct dev_node node;
+    bool is_plaintext;
+    struct dev_proxy proxy;
+};
+
+struct variable {
+    const char *name;  /* NULL: the end of the list */
+    const char *value; /* NULL: unset it, as it is meant for another cluster */
+};
+
+static void print_help(void)
+{
+    fputs("usage: strongroom dev [OPTION]...\n"
+          "       strongroom dev [OPTION]... -- COMMAND [ARGUMENT]...\n"
+          "\n"
+          "Runs one node on 127.0.0.1, for development and tests. Its keys and data are in a\n"
+          "new directory below TMPDIR, which is removed at the end. When the node is ready, this\n"
+          "prints the environment for strongroom, libstrongroom and etcdctl. Ctrl-C ends it.\n"
+          "JSON is one line, with environment, directory, admin_url, node_pid and ready_ms.\n"
+          "\n"
+          "With a COMMAND, it prints nothing, runs that in this environment, and ends with its\n"
+          "exit code.\n"
+          "\n"
+          "  --port N             the port for clients; 0 takes a free one. The default is 2379,\n"
+          "                       or a free one if that is taken or there is a COMMAND\n"
+          "  --plaintext          put `strongroom proxy` on that port, for clients without TLS.\n"
+          "                       Every local user can then act as root\n"
+          "  --audit              turn the audit log on; --audit-reads implies this\n" POLICY_HELP
+          "  --user NAME=PREFIX   turn authentication on, and add a user that may read and write\n"
+          "                       keys with this prefix; repeatable. Its certificate and key are\n"
+          "                       NAME.crt and NAME.key in $STRONGROOM_DEV_DIR\n" OUTPUT_HELP,
+          stdout);
+}
+
+static int set_option(struct dev *dev, int option)
+{
+    int64_t port = 0;
+    const char *error = NULL;
+    switch (option) {
+    case 'p':
+        if (!text_to_number(optarg, 0, UINT16_MAX, &port)) {
+            return output_failure(NAME, EXIT_USAGE, "say a number from 0 to 65535",
+                                  "--port: %s: no such port", optarg);
+        }
+        dev->settings.port = (int)port;
+        return EXIT_DONE;
+    case 't':
+        dev->is_plaintext = true;
+        return EXIT_DONE;
+    case 'a':
+        dev->settings.policy.audit = true;
+        return EXIT_DONE;
+    case 'u':
+        dev->settings.authenticates = true;
+        error = dev_users_add(&dev->users, optarg);
+        return error == NULL ? EXIT_DONE
+                             : output_failure(NAME, EXIT_USAGE, NULL, "--user: %s", error);
+    case OPTION_AUDIT_READS:
+    case OPTION_SUBJECTS:
+        return record_policy_add(&dev->settings.policy, NAME, option, optarg);
+    default:
+        return EXIT_USAGE;
+    }
+}
+
+static int parse_options(struct dev *dev, int argc, char **argv)
+{
+    static const struct option options[] = {{"port", required_argument, NULL, 'p'},
+                                            {"plaintext", no_argument, NULL, 't'},
+                                            {"audit", no_argument, NULL, 'a'},
+                                            {"user", required_argument, NULL, 'u'},
+                                            POLICY_OPTIONS,
+                                            OUTPUT_OPTIONS,
+                                            {"help", no_argument, NULL, 'h'},
+                                            {NULL, 0, NULL, 0}};
+    int option = 0;
+    while ((option = options_next(argc, argv, options, print_help)) != -1) {
+        if (set_option(dev, option) != EXIT_DONE) {
+            return EXIT_USAGE;
+        }
+    }
+    if (optind < argc) {
+        dev->command = argv + optind;
+        dev->settings.port =
+            dev->settings.port == DEV_PORT_DEFAULT ? DEV_PORT_FREE : dev->settings.port;
+    }
+    return CONTINUE;
+}
+
+static void block_signals(struct dev *dev)
+{
+    sigemptyset(&dev->signals);
+    sigaddset(&dev->signals, SIGINT);
+    sigaddset(&dev->signals, SIGTERM);
+    sigaddset(&dev->signals, SIGCHLD);
+    signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, no child could be waited for */
+    sigprocmask(SIG_BLOCK, &dev->signals, &dev->saved_mask);
+}
+
+static uint64_t elapsed_ms(const struct dev *dev)
+{
+    return (sr_clock_monotonic_ns() - dev->started_ns) / 1000000;
+}
+
+static int report_node(const char *what)
+{
+    return output_failure(NAME, EXIT_FAILED, "see its log above, and start again", "the node %s",
+                          what);
+}
+
+static int report_start_failure(const struct sr_err *err)
+{
+    const char *hint = err->status == SR_NOT_FOUND ? "build or install it"
+                       : err->status == SR_NETWORK
+                           ? "--port 0 takes a free port"
+                           : "check that TMPDIR can be written, and has room";
+    return output_failure(NAME, EXIT_FAILED, hint, "%s", err->text);
+}
+
+static int wait_until_ready(struct dev *dev)
+{
+    const struct timespec pause = {.tv_nsec = 20000000};
+    do {
+        int number = sigtimedwait(&dev->signals, NULL, &pause);
+        if (number > 0 && number != SIGCHLD) {
+            return 128 + number; /* as a shell says it */
+        }
+        if (dev_node_has_exited(&dev->node)) {
+            return report_node("has ended");
+        }
+        if (elapsed_ms(dev) > START_MS_MAX) {
+            return report_node("is not ready after a minute");
+        }
+    } while (!dev_node_is_ready(&dev->node));
+    return CONTINUE;
+}
+
+/* ---- Without a command ---- */
+
+static void print_for_shell(const struct variable *variable)
+{
+    if (variable->value == NULL) {
+        if (getenv(variable->name) != NULL) {
+            printf("unset %s\n", variable->name);
+        }
+        return;
+    }
+    printf("export %s='", variable->name);
+    for (const char *at = variable->value; *at != 0; at++) {
+        if (*at == '\'') {
+            fputs("'\\'", stdout);
+        }
+        putchar(*at);
+    }
+    puts("'");
+}
+
+static void print_text(const struct dev *dev, const struct variable *variables)
+{
+    for (; variables->name != NULL; variables++) {
+        print_for_shell(variables);
+    }
+    printf("# Ready after %u ms. Paste these lines into another shell.\n"
+           "# Ctrl-C ends the node and removes its data.\n",
+           (unsigned)elapsed_ms(dev));
+}
+
+static void print_json(const struct dev *dev, const struct variable *variables)
+{
+    struct sr_buf out = {0};
+    struct sr_json json = {.out = &out};
+    char admin_url[32];
+    snprintf(admin_url, sizeof(admin_url), "http://127.0.0.1:%d", dev->node.ports[DEV_ADMIN]);
+    sr_json_begin(&json, NULL, '{');
+    sr_json_begin(&json, "environment", '{');
+    for (; variables->name != NULL; variables++) {
+        if (variables->value != NULL) {
+            sr_json_text(&json, variables->name, variables->value);
+        }
+    }
+    sr_json_end(&json, '}');
+    sr_json_text(&json, "directory", dev->node.dir);
+    sr_json_text(&json, "admin_url", admin_url);
+    sr_json_integer(&json, "node_pid", dev->node.pid);
+    sr_json_number(&json, "ready_ms", elapsed_ms(dev));
+    sr_json_end(&json, '}');
+    output_json_put(&json);
+}
+
+static int serve(struct dev *dev, const struct variable *variables)
+{
+    (output_is_json() ? print_json : print_text)(dev, variables);
+    if (fflush(stdout) != 0) {
+        return output_failure(NAME, EXIT_FAILED, "check where the output goes",
+                              "the environment could not be printed");
+    }
+    while (!dev_node_has_exited(&dev->node)) {
+        int number = sigwaitinfo(&dev->signals, NULL);
+        if (number > 0 && number != SIGCHLD) {
+            return EXIT_DONE;
+        }
+    }
+    return report_node("has ended");
+}
+
+/* ---- With a command ---- */
+
+static int run_command(struct dev *dev, const struct variable *variables)
+{
+    for (; variables->name != NULL; variables++) {
+        if (variables->value != NULL ? setenv(variables->name, variables->value, 1)
+                                     : unsetenv(variables->name)) {
+            return output_failure(NAME, EXIT_FAILED, "try again", "no memory");
+        }
+    }
+    struct child child;
+    child_start(&child, NAME, dev->command, &dev->saved_mask);
+    while (child.pid > 0) {
+        siginfo_t info;
+        int number = sigwaitinfo(&dev->signals, &info);
+        /* The terminal has sent its Ctrl-C to the command, too. */
+        if (number > 0 && number != SIGCHLD && info.si_code != SI_KERNEL) {
+            kill(child.pid, number);
+        }
+        child_reap(&child);
+    }
+    return dev_node_has_exited(&dev->node) ? report_node("has ended") : child.exit_code;
+}
+
+static int use_node(struct dev *dev)
+{
+    const struct dev_node *node = &dev->node;
+    bool has_tls = !dev->is_plaintext;
+    const struct variable variables[] = {
+        {"STRONGROOM_ENDPOINTS", node->endpoint},
+        {"STRONGROOM_CACERT", node->ca},
+        {"STRONGROOM_CERT", node->certificate},
+        {"STRONGROOM_KEY", node->private_key},
+        {"STRONGROOM_DEV_DIR", node->dir},
+        {"STRONGROOM_PROFILE", ""}, /* none, whichever is in use */
+        {"STRONGROOM_USER", NULL},
+        {"STRONGROOM_PASSWORD", NULL},
+        {"STRONGROOM_PASSWORD_FILE", NULL},
+        {"ETCDCTL_ENDPOINTS", has_tls ? node->endpoint : dev->proxy.listener.url},
+        {"ETCDCTL_CACERT", has_tls ? node->ca : NULL},
+        {"ETCDCTL_CERT", has_tls ? node->certificate : NULL},
+        {"ETCDCTL_KEY", has_tls ? node->private_key : NULL},
+        {"ETCDCTL_USER", NULL},
+        {"ETCDCTL_PASSWORD", NULL},
+        {NULL, NULL},
+    };
+    int code = wait_until_ready(dev);
+    if (code != CONTINUE) {
+        return code;
+    }
+    struct sr_err err = {0};
+    if (dev_users_create(&dev->users, node, &err) != SR_OK) {
+        return output_failure(NAME, EXIT_FAILED, NULL, "cannot create the users: %s", err.text);
+    }
+    return dev->command != NULL ? run_command(dev, variables) : serve(dev, variables);
+}
+
+static int start(struct dev *dev, struct sr_err *err)
+{
+    int port = dev->settings.port;
+    dev->settings.port = dev->is_plaintext ? DEV_PORT_FREE : port;
+    int status = dev_node_open(&dev->node, &dev->settings, err);
+    return status == SR_OK && dev->is_plaintext ? dev_proxy_open(&dev->proxy, &dev->node, port, err)
+                                                : status;
+}
+
+int command_dev(int argc, char **argv)
+{
+    struct dev dev = {.settings.port = DEV_PORT_DEFAULT, .started_ns = sr_clock_monotonic_ns()};
+    struct sr_err err = {0};
+    int code = parse_options(&dev, argc, argv);
+    if (code != CONTINUE) {
+        return code;
+    }
+    block_signals(&dev);
+    code = start(&dev, &err) == SR_OK ? use_node(&dev) : report_start_failure(&err);
+    dev_proxy_close(&dev.proxy);
+    dev_node_close(&dev.node);
+    return code;
+}

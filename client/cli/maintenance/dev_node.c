@@ -1,0 +1,389 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Nothing here relies on this process to clean up, since test runners end it with SIGKILL. The
+ * kernel kills the node. A second child, the sweeper, then removes the directory.
+ */
+#include "client/cli/maintenance/dev_node.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/json.h"
+#include "base/tree.h"
+#include "client/cli/encryption/certificate.h"
+#include "client/lib/strongroom.h"
+#include "proto/audit.pb-c.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/level.h"
+#include "proto/strongroom.pb-c.h"
+
+#define DEFAULT_PORT     2379
+#define CERTIFICATE_DAYS 365
+
+static const char *path_of(const struct dev_node *node, const char *name, char path[DEV_PATH_BYTES])
+{
+    snprintf(path, DEV_PATH_BYTES, "%s/%s", node->dir, name);
+    return path;
+}
+
+/* ---- The program ---- */
+
+/* Look for strongroomd in @dirs, which has colons between them. Each is appended to @base. */
+static bool find_in(const char *base, const char *dirs, char path[DEV_PATH_BYTES])
+{
+    while (dirs != NULL && *dirs != 0) {
+        int size = (int)strcspn(dirs, ":");
+        if (snprintf(path, DEV_PATH_BYTES, "%s%.*s/strongroomd", base, size, dirs) < PATH_MAX &&
+            access(path, X_OK) == 0) {
+            return true;
+        }
+        dirs += size + (dirs[size] == ':');
+    }
+    return false;
+}
+
+/* The one that was installed or built with us comes first: it has our version. */
+static int find_program(char path[DEV_PATH_BYTES], struct sr_err *err)
+{
+    char self[PATH_MAX];
+    if ((realpath("/proc/self/exe", self) &&
+         find_in(dirname(self), "/.:/../sbin:/../node", path)) ||
+        find_in("", getenv("PATH"), path)) {
+        return SR_OK;
+    }
+    return sr_err_set(err, SR_NOT_FOUND, "strongroomd is neither beside this program nor on PATH");
+}
+
+/* ---- Ports ---- */
+
+/* Bind @port, and do not listen. The kernel then offers it to nobody, but the node can take it. */
+static bool reserve_port(struct dev_node *node, int which, int port)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET,
+                                  .sin_port = htons((uint16_t)port),
+                                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof(address);
+    int on = 1;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
+        bind(fd, (struct sockaddr *)&address, size) != 0 ||
+        getsockname(fd, (struct sockaddr *)&address, &size) != 0) {
+        close(fd);
+        return false;
+    }
+    node->reservations[which] = fd;
+    node->ports[which] = ntohs(address.sin_port);
+    return true;
+}
+
+static int reserve_ports(struct dev_node *node, int port, struct sr_err *err)
+{
+    if (port == DEV_PORT_DEFAULT) {
+        reserve_port(node, DEV_CLIENT, DEFAULT_PORT);
+    } else if (port != DEV_PORT_FREE && !reserve_port(node, DEV_CLIENT, port)) {
+        return sr_err_errno(err, SR_NETWORK, errno, "port %d", port);
+    }
+    for (int i = 0; i < DEV_PORT_COUNT; i++) {
+        if (node->ports[i] == 0 && !reserve_port(node, i, DEV_PORT_FREE)) {
+            return sr_err_errno(err, SR_NETWORK, errno, "find a free port");
+        }
+    }
+    snprintf(node->endpoint, sizeof(node->endpoint), "https://127.0.0.1:%d",
+             node->ports[DEV_CLIENT]);
+    return SR_OK;
+}
+
+/* ---- The directory ---- */
+
+static _Noreturn void sweep(const char *dir, int in_use)
+{
+    struct sr_err err = {0};
+    char byte = 0;
+    setsid(); /* it has to outlive a signal to our process group */
+    while (read(in_use, &byte, 1) < 0 && errno == EINTR) {
+    }
+    if (sr_tree_remove(dir, &err) != SR_OK) {
+        fprintf(stderr, "strongroom dev: %s\n", err.text);
+    }
+    _exit(0);
+}
+
+static bool start_sweeper(struct dev_node *node)
+{
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return false;
+    }
+    node->sweeper = fork();
+    if (node->sweeper == 0) {
+        close(ends[1]);
+        sweep(node->dir, ends[0]);
+    }
+    close(ends[0]);
+    node->in_use = ends[1];
+    return node->sweeper > 0;
+}
+
+static int make_dir(struct dev_node *node, struct sr_err *err)
+{
+    const char *parent = getenv("TMPDIR");
+    char pattern[PATH_MAX];
+    parent = parent != NULL && *parent != 0 ? parent : "/tmp";
+    snprintf(pattern, sizeof(pattern), "%s/strongroom-dev-XXXXXX", parent);
+    if (mkdtemp(pattern) == NULL) {
+        return sr_err_errno(err, SR_IO, errno, "%s", parent);
+    }
+    if (realpath(pattern, node->dir) == NULL || !start_sweeper(node)) {
+        int status = sr_err_errno(err, SR_IO, errno, "prepare %s", pattern);
+        rmdir(pattern);
+        return status;
+    }
+    return SR_OK;
+}
+
+int dev_node_certify(const struct dev_node *node, const char *name, struct sr_err *err)
+{
+    char ca_key[DEV_PATH_BYTES];
+    char certificate[DEV_PATH_BYTES];
+    char key[DEV_PATH_BYTES];
+    const struct sr_certificate_request client = {.kind = SR_CERTIFICATE_CLIENT,
+                                                  .common_name = name,
+                                                  .days = CERTIFICATE_DAYS,
+                                                  .ca_certificate = node->ca,
+                                                  .ca_key = path_of(node, "ca.key", ca_key)};
+    snprintf(certificate, sizeof(certificate), "%s/%.63s.crt", node->dir, name);
+    snprintf(key, sizeof(key), "%s/%.63s.key", node->dir, name);
+    return sr_certificate_make(&client, certificate, key, err);
+}
+
+static int write_certificates(struct dev_node *node, struct sr_err *err)
+{
+    char ca_key[DEV_PATH_BYTES];
+    char certificate[DEV_PATH_BYTES];
+    char key[DEV_PATH_BYTES];
+    const struct sr_certificate_request ca = {
+        .kind = SR_CERTIFICATE_CA, .common_name = "Strongroom dev CA", .days = CERTIFICATE_DAYS};
+    const struct sr_certificate_request server = {.kind = SR_CERTIFICATE_NODE,
+                                                  .common_name = "dev",
+                                                  .days = CERTIFICATE_DAYS,
+                                                  .dns_names = {"dev", "localhost"},
+                                                  .dns_count = 2,
+                                                  .addresses = {"127.0.0.1"},
+                                                  .address_count = 1,
+                                                  .ca_certificate = node->ca,
+                                                  .ca_key = ca_key};
+    int status = sr_certificate_make(&ca, path_of(node, "ca.crt", node->ca),
+                                     path_of(node, "ca.key", ca_key), err);
+    if (status == SR_OK) {
+        path_of(node, "root.crt", node->certificate);
+        path_of(node, "root.key", node->private_key);
+        status = dev_node_certify(node, "root", err);
+    }
+    if (status == SR_OK) {
+        status = sr_certificate_make(&server, path_of(node, "dev.crt", certificate),
+                                     path_of(node, "dev.key", key), err);
+    }
+    return status;
+}
+
+static int write_master_key(const struct dev_node *node, struct sr_err *err)
+{
+    char path[DEV_PATH_BYTES];
+    uint8_t key[32];
+    if (getentropy(key, sizeof(key)) != 0) {
+        return sr_err_errno(err, SR_CRYPTO, errno, "no random numbers");
+    }
+    int status = sr_file_write(path_of(node, "kek", path), key, sizeof(key), err);
+    explicit_bzero(key, sizeof(key));
+    return status;
+}
+
+#define TLS "{certificate: \"%1$s/dev.crt\", private_key: \"%1$s/dev.key\", ca: \"%1$s/ca.crt\"}"
+
+static int write_config(const struct dev_node *node, const char *path, struct sr_err *err)
+{
+    FILE *file = fopen(path, "we");
+    if (file == NULL) {
+        return sr_err_errno(err, SR_IO, errno, "%s", path);
+    }
+    /* YAML has the escapes of JSON. We take what is between the quotes. */
+    struct sr_buf dir = {0};
+    sr_json_text(&(struct sr_json){.out = &dir}, NULL, node->dir);
+    dir.data[dir.size - 1] = 0;
+    fprintf(
+        file,
+        "name: dev\n"
+        "data_dir: \"%1$s/data\"\n"
+        "kek_file: \"%1$s/kek\"\n"
+        "cluster:\n"
+        "  name: dev\n"
+        "  bootstrap_delay_ms: 0\n"
+        "  members:\n"
+        "    - name: dev\n"
+        "      zone: dev\n"
+        "      peer_address: '127.0.0.1:%3$d'\n"
+        "      client_urls: ['https://127.0.0.1:%2$d']\n"
+        "client: {listen: '127.0.0.1:%2$d', loops: 1, tls: " TLS "}\n"
+        "peer: {listen: '127.0.0.1:%3$d', election_timeout_ms: 300, tls: " TLS "}\n"
+        "admin: {listen: '127.0.0.1:%4$d'}\n"
+        "storage: {disk_reserve_bytes: 1048576, log_segment_bytes: 4194304, log_keep_bytes: 0}\n"
+        "log: {level: error}\n",
+        (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
+        node->ports[DEV_ADMIN]);
+    sr_buf_close(&dir);
+    record_policy_print(&node->settings->policy, file);
+    fputs(node->settings->authenticates ? "login: {required: true}\n" : "", file);
+    return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
+}
+
+/* ---- The process ---- */
+
+static int start(struct dev_node *node, const char *program, struct sr_err *err)
+{
+    char config[DEV_PATH_BYTES];
+    int status = write_config(node, path_of(node, "strongroom.yaml", config), err);
+    if (status != SR_OK) {
+        return status;
+    }
+    pid_t parent = getpid();
+    pid_t pid = fork();
+    if (pid < 0) {
+        return sr_err_errno(err, SR_IO, errno, "start %s", program);
+    }
+    if (pid == 0) {
+        if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
+            _exit(1);
+        }
+        sigset_t none;
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        setsid(); /* a command that got Ctrl-C may need the node while it ends */
+        fcntl(node->in_use, F_SETFD, 0);
+        execl(program, "strongroomd", "--config", config, (char *)NULL);
+        perror(program);
+        _exit(1);
+    }
+    node->pid = pid;
+    return SR_OK;
+}
+
+int dev_node_open(struct dev_node *node, const struct dev_settings *settings, struct sr_err *err)
+{
+    char program[DEV_PATH_BYTES];
+    *node = (struct dev_node){.settings = settings, .in_use = -1};
+    if (find_program(program, err) || make_dir(node, err) ||
+        reserve_ports(node, settings->port, err) || write_certificates(node, err) ||
+        write_master_key(node, err)) {
+        return err->status;
+    }
+    return start(node, program, err);
+}
+
+/* A node that has its cluster record leads, and has committed an entry. */
+static bool reports_ready(struct strongroom_bytes packed)
+{
+    Strongroom__V1__MemberStatusResponse *status = strongroom__v1__member_status_response__unpack(
+        NULL, packed.size, (const uint8_t *)packed.data);
+    bool is_ready =
+        status != NULL && status->epoch > 0 && status->feature_level >= SR_FEATURE_LEVEL_LEASES;
+    strongroom__v1__member_status_response__free_unpacked(status, NULL);
+    return is_ready;
+}
+
+static bool reports_audit_enabled(struct strongroom_bytes packed)
+{
+    Strongroom__V1__AuditStatusResponse *status = strongroom__v1__audit_status_response__unpack(
+        NULL, packed.size, (const uint8_t *)packed.data);
+    bool is_on = status != NULL && status->policy != NULL && status->policy->enabled;
+    strongroom__v1__audit_status_response__free_unpacked(status, NULL);
+    return is_on;
+}
+
+static bool has_patterns(struct strongroom_bytes packed)
+{
+    Strongroom__V1__ErasureStatusResponse *status = strongroom__v1__erasure_status_response__unpack(
+        NULL, packed.size, (const uint8_t *)packed.data);
+    bool has = status != NULL && status->state != NULL && status->state->n_patterns > 0;
+    strongroom__v1__erasure_status_response__free_unpacked(status, NULL);
+    return has;
+}
+
+/* Call @method once without arguments, and pass its response to @check. */
+static bool call_and_check(struct strongroom *client, const char *method,
+                           bool (*check)(struct strongroom_bytes packed))
+{
+    const struct strongroom_options once = {.timeout_ms = 1000, .flags = STRONGROOM_FAIL_FAST};
+    const struct strongroom_result *result = NULL;
+    bool is_confirmed =
+        strongroom_call(client, method, strongroom_text(""), &once, &result) == STRONGROOM_OK &&
+        check(result->packed);
+    strongroom_result_free(result);
+    return is_confirmed;
+}
+
+struct strongroom *dev_node_connect(const struct dev_node *node)
+{
+    const struct strongroom_config config = {.endpoints = node->endpoint,
+                                             .ca = node->ca,
+                                             .certificate = node->certificate,
+                                             .private_key = node->private_key,
+                                             .only_endpoints = true};
+    struct strongroom *client = NULL;
+    return strongroom_open(&config, &client, NULL) == STRONGROOM_OK ? client : NULL;
+}
+
+/* Each try has a new client. An old one would back off from a port that was closed. */
+bool dev_node_is_ready(const struct dev_node *node)
+{
+    const struct record_policy *policy = &node->settings->policy;
+    struct strongroom *client = dev_node_connect(node);
+    bool is_ready = client != NULL &&
+                    call_and_check(client, "/strongroom.v1.Cluster/MemberStatus", reports_ready) &&
+                    (!policy->audit || call_and_check(client, "/strongroom.v1.Audit/Status",
+                                                      reports_audit_enabled)) &&
+                    (policy->subjects.count == 0 ||
+                     call_and_check(client, "/strongroom.v1.Erasure/Status", has_patterns));
+    strongroom_close(client);
+    return is_ready;
+}
+
+bool dev_node_has_exited(struct dev_node *node)
+{
+    if (node->pid > 0 && waitpid(node->pid, NULL, WNOHANG) != 0) {
+        node->pid = 0;
+    }
+    return node->pid == 0;
+}
+
+void dev_node_close(struct dev_node *node)
+{
+    if (node->pid > 0) {
+        kill(node->pid, SIGKILL); /* it has nothing to save */
+        waitpid(node->pid, NULL, 0);
+    }
+    for (int i = 0; i < DEV_PORT_COUNT; i++) {
+        if (node->ports[i] != 0) {
+            close(node->reservations[i]);
+        }
+    }
+    if (node->in_use >= 0) {
+        close(node->in_use);
+    }
+    if (node->sweeper > 0) {
+        waitpid(node->sweeper, NULL, 0);
+    }
+}

@@ -1,0 +1,344 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom rebuild: makes a new member out of a node whose disk is lost or damaged. The new
+ * member has the name, zone and addresses of the old one, but another id. The old id never comes
+ * back, and so the votes and acknowledgements that the disk may have forgotten do no harm.
+ *
+ *   check that the node is stopped ──► remove the old member ──► add a new one
+ *     ──► move the old directory aside ──► write the token that the next start joins with
+ *
+ * If it is stopped anywhere on the way, it can be run again: it then removes the member that has
+ * the name by then, and adds another one.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "client/cli/commands.h"
+#include "client/cli/newfile.h"
+#include "client/cli/rpc/members.h"
+#include "node/config/config.h"
+#include "node/datadir/destination.h"
+
+#define JOIN_BYTES_MAX 8192
+#define PAUSE_MS       200
+
+struct rebuild {
+    struct sr_remote remote;
+    struct sr_config *config;
+    const struct sr_config_member *self;
+    const char *config_path;
+    struct sr_destination destination; /* of data_dir */
+    bool force;
+    struct sr_err err;
+};
+
+static void print_help(void)
+{
+    puts("usage: strongroom rebuild --config FILE [--force] [OPTION]...\n"
+         "\n"
+         "Rebuilds this machine's node from the other members, if its disk is lost or its data\n"
+         "is damaged. The node must be stopped. Asks the other nodes to remove the old member,\n"
+         "and to add a new one with the same name, zone and addresses. Moves the old data\n"
+         "directory aside, and leaves a token with which the next start of strongroomd joins.\n"
+         "\n"
+         "  --config FILE        the node's configuration. It also has the endpoints, authority,\n"
+         "                       certificate and key, unless options or the environment name\n"
+         "                       them\n"
+         "  --force              rebuild it even if the others can lose fewer zones meanwhile\n"
+         "                       (this is logged), or if the old data may be the last copy of\n"
+         "                       something: it is kept aside\n" REMOTE_HELP);
+}
+
+/* ---- The data directory ---- */
+
+/* A running node holds the lock. This takes it for a moment only: nobody but the operator starts
+ * the node, and the operator is here. */
+static int check_stopped(struct rebuild *rebuild)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), "%s/lock", rebuild->config->data_dir);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    if (fd < 0) {
+        return errno == ENOENT ? SR_OK : sr_err_errno(&rebuild->err, SR_IO, errno, "%s", path);
+    }
+    int failed = flock(fd, LOCK_EX | LOCK_NB) != 0;
+    close(fd);
+    return failed ? sr_err_set(&rebuild->err, SR_REJECTED,
+                               "%s: strongroomd still runs on it: stop it first",
+                               rebuild->config->data_dir)
+                  : SR_OK;
+}
+
+/* The file "diverged" says that a leader contradicted this node's log (node/datadir/datadir.h). */
+static int check_not_last_copy(struct rebuild *rebuild)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), "%s/diverged", rebuild->config->data_dir);
+    if (rebuild->force || access(path, F_OK) != 0) {
+        return SR_OK;
+    }
+    return sr_err_set(&rebuild->err, SR_REJECTED,
+                      "data_dir %s may hold the last copy of acknowledged writes (%s says "
+                      "why): see docs/operations/diverged.md first",
+                      rebuild->config->data_dir, path);
+}
+
+static int move_aside(struct rebuild *rebuild)
+{
+    char aside[PATH_MAX];
+    int status = sr_destination_move_aside(&rebuild->destination, aside, &rebuild->err);
+    if (status == SR_OK && aside[0] != 0) {
+        output_result(json_pack("{ss ss}", "done", "moved", "to", aside), "moved    %s to %s\n",
+                      rebuild->destination.path, aside);
+    }
+    return status;
+}
+
+static int write_file(struct rebuild *rebuild, const char *name, const char *text, size_t size)
+{
+    char path[PATH_MAX + 16];
+    snprintf(path, sizeof(path), "%s/%s", rebuild->destination.path, name);
+    int status = sr_newfile_write(path, 0600, text, size, &rebuild->err);
+    return status == SR_OK ? sr_destination_chown(&rebuild->destination, path, &rebuild->err)
+                           : status;
+}
+
+/* Write what the next start needs to join (node/cluster/rejoin.h): the token, and whom to ask. */
+static int write_token(struct rebuild *rebuild, const Members *members, uint64_t old_id,
+                       const char *token)
+{
+    char peers[JOIN_BYTES_MAX];
+    size_t used = 0;
+    for (size_t i = 0; i < members->n_members && used < sizeof(peers); i++) {
+        const Member *member = members->members[i];
+        if (member->id != old_id && member->started) {
+            used +=
+                (size_t)snprintf(peers + used, sizeof(peers) - used, "%s\n", member->peer_address);
+        }
+    }
+    if (used >= sizeof(peers)) {
+        return sr_err_set(&rebuild->err, SR_LIMIT, "too many members");
+    }
+    int status = sr_destination_create(&rebuild->destination, &rebuild->err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = write_file(rebuild, "join-token", token, strlen(token));
+    return status == SR_OK ? write_file(rebuild, "join-peers", peers, used) : status;
+}
+
+/* ---- The cluster ---- */
+
+static bool is_up(const Member *member)
+{
+    return member != NULL && member->up;
+}
+
+/* The others miss a node a moment after its end, and a leader only after an election. Returns the
+ * members as they are then, or at the timeout. NULL: nobody answers. */
+static const Members *await_down(struct rebuild *rebuild, const Members *members)
+{
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + rebuild->remote.timeout_ms * UINT64_C(1000000);
+    while (members != NULL && is_up(members_find(members, rebuild->self->name)) &&
+           sr_clock_monotonic_ns() < deadline_ns) {
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+        sr_arena_reset(&rebuild->remote.arena);
+        members = members_fetch(&rebuild->remote, &rebuild->err);
+    }
+    return members;
+}
+
+/* The leader must not see the member. If it does, the member runs, perhaps on another machine. */
+static int check_is_down(struct rebuild *rebuild, const Members *members, const Member *old)
+{
+    if (members->has_progress && old->up && !rebuild->force) {
+        return sr_err_set(&rebuild->err, SR_REJECTED,
+                          "%s: the leader still talks to %s (%" PRIx64 "): it runs, perhaps on "
+                          "another machine; stop it first",
+                          rebuild->remote.last_endpoint, old->name, old->id);
+    }
+    return SR_OK;
+}
+
+static int remove_old(struct rebuild *rebuild, const Member *old)
+{
+    int status = members_remove(&rebuild->remote, old, rebuild->force, &rebuild->err);
+    return status == SR_OK ? SR_OK : sr_err_prefix(&rebuild->err, "remove the old member");
+}
+
+/* Add a member with the zone and address of the old one. If there is no old one, both come from the
+ * configuration. */
+static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild, const Member *old)
+{
+    const struct sr_config_member *self = rebuild->self;
+    Strongroom__V1__MemberAddRequest request = STRONGROOM__V1__MEMBER_ADD_REQUEST__INIT;
+    request.name = self->name;
+    request.zone = old == NULL ? self->zone : old->zone;
+    request.peer_address = old == NULL ? self->peer_address : old->peer_address;
+    request.client_urls = self->client_urls;
+    request.n_client_urls = self->client_urls_count;
+    request.learner = old != NULL && old->desired_role == STRONGROOM__V1__ROLE__LEARNER;
+    request.force = rebuild->force;
+    const Strongroom__V1__MemberAddResponse *response =
+        (const Strongroom__V1__MemberAddResponse *)sr_remote_call(
+            &rebuild->remote, "MemberAdd", REMOTE_CHANGE, &request.base,
+            &strongroom__v1__member_add_response__descriptor, NULL, &rebuild->err);
+    if (response != NULL && response->member == NULL) {
+        sr_err_set(&rebuild->err, SR_INVALID, "%s: an answer without the member",
+                   rebuild->remote.last_endpoint);
+    }
+    if (response == NULL || response->member == NULL) {
+        sr_err_prefix(&rebuild->err, "add the new member");
+        return NULL;
+    }
+    output_result(member_change_json("added", response->member->name, response->member->id),
+                  "added    %s (%" PRIx64 "), zone %s, %s\n", response->member->name,
+                  response->member->id, response->member->zone, response->member->peer_address);
+    return response;
+}
+
+/* Replace the member. @members is as it was before. */
+static int replace_member(struct rebuild *rebuild, const Members *members, const Member *old)
+{
+    if (old != NULL) {
+        int status = check_is_down(rebuild, members, old);
+        status = status == SR_OK ? remove_old(rebuild, old) : status;
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    const Strongroom__V1__MemberAddResponse *response = add_new(rebuild, old);
+    if (response == NULL) {
+        return SR_REJECTED;
+    }
+    int status = move_aside(rebuild);
+    if (status != SR_OK) {
+        return status;
+    }
+    return write_token(rebuild, members, old == NULL ? 0 : old->id, response->token);
+}
+
+/* Whether one of cluster.join.peers is among @members. */
+static bool is_same_cluster(const struct sr_config_join *join, const Members *members)
+{
+    for (unsigned i = 0; join != NULL && i < join->peers_count; i++) {
+        for (size_t j = 0; j < members->n_members; j++) {
+            if (strcmp(join->peers[i], members->members[j]->peer_address) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static int rebuild_node(struct rebuild *rebuild)
+{
+    const struct sr_config *config = rebuild->config;
+    int status = check_stopped(rebuild);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = check_not_last_copy(rebuild);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = sr_destination_resolve(config->data_dir, config->kek_file, "rebuilding",
+                                    &rebuild->destination, &rebuild->err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Members *members = members_fetch(&rebuild->remote, &rebuild->err);
+    if (members != NULL && rebuild->remote.endpoints_guessed &&
+        !is_same_cluster(config->cluster.join, members)) {
+        sr_err_set(&rebuild->err, SR_REJECTED, "%s: its cluster has none of cluster.join.peers",
+                   rebuild->remote.last_endpoint);
+        members = NULL;
+    }
+    if (members == NULL) {
+        if (rebuild->remote.endpoints_guessed) {
+            rebuild->remote.hint = "name a member that runs with --endpoints";
+        }
+        return SR_REJECTED;
+    }
+    if (rebuild->remote.endpoints_guessed) { /* the other guesses may be of another cluster */
+        char *confirmed = sr_strdup(rebuild->remote.last_endpoint);
+        sr_remote_redirect(&rebuild->remote, &confirmed, 1);
+        sr_free(confirmed);
+    }
+    members = rebuild->force ? members : await_down(rebuild, members);
+    if (members == NULL) {
+        return SR_REJECTED;
+    }
+    return replace_member(rebuild, members, members_find(members, rebuild->self->name));
+}
+
+/* ---- The command ---- */
+
+/* EXIT_DONE to go on; -1 when help was printed. */
+static int parse_options(int argc, char **argv, struct rebuild *rebuild)
+{
+    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
+                                            {"force", no_argument, NULL, 'f'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            REMOTE_OPTIONS,
+                                            {NULL, 0, NULL, 0}};
+    int option = 0;
+    while ((option = options_read(argc, argv, "c:h", options)) != -1) {
+        int code = sr_remote_option(&rebuild->remote, option, optarg);
+        if (option == 'h') {
+            print_help();
+            return -1;
+        }
+        rebuild->config_path = option == 'c' ? optarg : rebuild->config_path;
+        rebuild->force = rebuild->force || option == 'f';
+        if (option == '?' || code > EXIT_DONE) {
+            return EXIT_USAGE;
+        }
+    }
+    if (optind < argc || rebuild->config_path == NULL) {
+        fprintf(stderr, "strongroom rebuild: needs --config FILE; --help has more\n");
+        return EXIT_USAGE;
+    }
+    return EXIT_DONE;
+}
+
+int command_rebuild(int argc, char **argv)
+{
+    static struct rebuild rebuild; /* large */
+    int code = parse_options(argc, argv, &rebuild);
+    if (code != EXIT_DONE) {
+        return code < 0 ? EXIT_DONE : code;
+    }
+    if (sr_config_load(rebuild.config_path, &rebuild.config, &rebuild.err) != SR_OK) {
+        return output_failure("strongroom rebuild", EXIT_USAGE,
+                              "correct the configuration that --config names", "%s",
+                              rebuild.err.text);
+    }
+    rebuild.self = sr_config_self(rebuild.config);
+    if (rebuild.remote.node_config == NULL) {
+        rebuild.remote.node_config = rebuild.config_path;
+    }
+    rebuild.remote.is_node_lost = true;
+    code = sr_remote_open(&rebuild.remote, "strongroom rebuild");
+    if (code == EXIT_DONE && rebuild_node(&rebuild) != SR_OK) {
+        code = sr_remote_fail(&rebuild.remote, &rebuild.err);
+    }
+    if (code == EXIT_DONE) {
+        output_result(
+            NULL, "start strongroomd now: it fetches everything from the others, and votes once it "
+                  "has caught up\n");
+    }
+    sr_remote_close(&rebuild.remote);
+    sr_config_free(rebuild.config);
+    return code;
+}

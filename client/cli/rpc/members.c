@@ -1,0 +1,350 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Everything comes from one MemberStatus call: the node that answers tells what it knows,
+ * also without a majority. So "?" and "not known" mean that this node has not heard from a leader.
+ */
+#include "client/cli/rpc/members.h"
+#include "proto/member.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "client/cli/output.h"
+
+static int compare_names(const void *a, const void *b)
+{
+    return strverscmp((*(Member *const *)a)->name, (*(Member *const *)b)->name);
+}
+
+const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
+{
+    Strongroom__V1__MemberStatusRequest request = STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
+    Members *members =
+        (Members *)sr_remote_call(remote, "MemberStatus", REMOTE_READ, &request.base,
+                                  &strongroom__v1__member_status_response__descriptor, NULL, err);
+    if (members != NULL && members->n_members > 1) {
+        qsort(members->members, members->n_members, sizeof(Member *), compare_names);
+    }
+    return members;
+}
+
+const Member *members_by_id(const Members *members, uint64_t id)
+{
+    for (size_t i = 0; i < members->n_members; i++) {
+        if (members->members[i]->id == id) {
+            return members->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* A text that is both a name and an id means the name. */
+const Member *members_find(const Members *members, const char *name_or_id)
+{
+    for (size_t i = 0; i < members->n_members; i++) {
+        if (*name_or_id != 0 && strcmp(members->members[i]->name, name_or_id) == 0) {
+            return members->members[i];
+        }
+    }
+    char *end = NULL;
+    errno = 0;
+    uint64_t id = strtoull(name_or_id, &end, 16);
+    return *end == 0 && errno == 0 && id != 0 ? members_by_id(members, id) : NULL;
+}
+
+const Member *members_require(const Members *members, const char *name_or_id, struct sr_err *err)
+{
+    const Member *member = members_find(members, name_or_id);
+    if (member != NULL) {
+        return member;
+    }
+    sr_err_set(err, SR_NOT_FOUND, "%s: no member has this name or id; there are", name_or_id);
+    for (size_t i = 0; i < members->n_members; i++) {
+        size_t used = strlen(err->text);
+        snprintf(err->text + used, sizeof(err->text) - used, "%s %s (%" PRIx64 ")",
+                 i == 0 ? "" : ",", member_name(members->members[i]), members->members[i]->id);
+    }
+    return NULL;
+}
+
+static bool has_client_url(const Member *member, const char *url)
+{
+    for (size_t i = 0; i < member->n_client_urls; i++) {
+        if (strcmp(member->client_urls[i], url) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void members_exclude_endpoint(struct sr_remote *remote, const Members *members,
+                              const Member *member)
+{
+    char *urls[SR_ENDPOINTS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < remote->endpoint_count; i++) {
+        if (!has_client_url(member, remote->endpoints[i])) {
+            urls[count++] = sr_strdup(remote->endpoints[i]);
+        }
+    }
+    bool none = count == 0;
+    for (size_t i = 0; none && i < members->n_members && count < SR_ENDPOINTS_MAX; i++) {
+        if (members->members[i] != member && members->members[i]->n_client_urls > 0) {
+            urls[count++] = sr_strdup(members->members[i]->client_urls[0]);
+        }
+    }
+    if (count > 0) {
+        sr_remote_redirect(remote, urls, count);
+    }
+    for (size_t i = 0; i < count; i++) {
+        sr_free(urls[i]);
+    }
+}
+
+/* A node that was removed itself a moment ago still takes calls, and then stops. So the call may be
+ * made again elsewhere. If the member is gone by then, it was removed. */
+int members_remove(struct sr_remote *remote, const Member *member, bool force, struct sr_err *err)
+{
+    enum sr_grpc_code code = SR_GRPC_OK;
+    Strongroom__V1__MemberRemoveRequest request = STRONGROOM__V1__MEMBER_REMOVE_REQUEST__INIT;
+    request.id = member->id;
+    request.force = force;
+    if (sr_remote_call(remote, "MemberRemove", REMOTE_IDEMPOTENT, &request.base,
+                       &strongroom__v1__member_remove_response__descriptor, &code, err) == NULL &&
+        code != SR_GRPC_NOT_FOUND) {
+        return err->status;
+    }
+    output_result(member_change_json("removed", member_name(member), member->id),
+                  "removed  %s (%" PRIx64 ")\n", member_name(member), member->id);
+    return SR_OK;
+}
+
+json_t *member_change_json(const char *done, const char *name, uint64_t id)
+{
+    return json_pack("{ss ss so}", "done", done, "name", name, "id", text_json_id(id));
+}
+
+const char *member_name(const Member *member)
+{
+    return *member->name != 0 ? member->name : "(not taken)";
+}
+
+const char *member_role(const Member *member)
+{
+    bool to_vote = member->desired_role == STRONGROOM__V1__ROLE__VOTER;
+    switch (member->role) {
+    case STRONGROOM__V1__ROLE__VOTER:
+        return "voter";
+    case STRONGROOM__V1__ROLE__LEARNER:
+        return to_vote ? "voter-to-be" : "learner";
+    default:
+        return to_vote ? "(voter)" : "(learner)";
+    }
+}
+
+/* ---- For people ---- */
+
+static void join_urls(const Member *member, char *out, size_t size)
+{
+    size_t used = 0;
+    out[0] = 0;
+    for (size_t i = 0; i < member->n_client_urls && used < size; i++) {
+        used += (size_t)snprintf(out + used, size - used, "%s%s", i == 0 ? "" : ",",
+                                 member->client_urls[i]);
+    }
+}
+
+/* How far the member is; "?" when this is not known. */
+static void set_progress(struct output_table *table, size_t column, const Members *members,
+                         const Member *member)
+{
+    if (!members->has_progress) {
+        output_table_set(table, column, "?");
+    } else if (member->snapshot_total_bytes > 0) {
+        output_table_set(table, column, "image %u%%",
+                         (unsigned)(100 * member->snapshot_bytes / member->snapshot_total_bytes));
+    } else if (!member->up) {
+        output_table_set(table, column, "down");
+    } else if (member->rolled_back) {
+        output_table_set(table, column, "set back");
+    } else if (member->caught_up) {
+        output_table_set(table, column, "caught up");
+    } else if (member->lag_entries == 0) {
+        output_table_set(table, column, "not ready");
+    } else {
+        output_table_set(table, column, "%" PRIu64 " behind", member->lag_entries);
+    }
+}
+
+void members_print_table(const Members *members)
+{
+    static const char *const titles[] = {"NAME",  "ID",      "ZONE",         "ROLE",       "STATE",
+                                         "LEVEL", "VERSION", "PEER ADDRESS", "CLIENT URLS"};
+    struct output_table table;
+    output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
+    for (size_t i = 0; i < members->n_members; i++) {
+        const Member *member = members->members[i];
+        output_table_row(&table);
+        output_table_set(&table, 0, "%s", member_name(member));
+        output_table_set(&table, 1, "%" PRIx64, member->id);
+        output_table_set(&table, 2, "%s", member->zone);
+        output_table_set(&table, 3, "%s",
+                         member->id == members->leader ? "leader" : member_role(member));
+        set_progress(&table, 4, members, member);
+        output_table_set(&table, 5, "%u", member->feature_level);
+        output_table_set(&table, 6, "%s", *member->version != 0 ? member->version : "?");
+        output_table_set(&table, 7, "%s", member->peer_address);
+        char urls[OUTPUT_CELL_BYTES];
+        join_urls(member, urls, sizeof(urls));
+        output_table_set(&table, 8, "%s", urls);
+    }
+    output_table_close(&table);
+}
+
+static void print_scrub(const char *name, const Strongroom__V1__Scrub *scrub)
+{
+    char date[SR_RFC3339_CHARS];
+    printf("last scrub        %s: %s", name,
+           scrub->completed_ms == 0 ? "none yet" : sr_rfc3339_text(scrub->completed_ms, date));
+    if (scrub->percent < 100) {
+        printf("; one runs, at %u%%", scrub->percent);
+    }
+    puts("");
+}
+
+void members_print_summary(const Members *members)
+{
+    const Member *leader = members_by_id(members, members->leader);
+    if (leader == NULL) {
+        puts("leader            none is known");
+    } else {
+        printf("leader            %s, zone %s\n", member_name(leader), leader->zone);
+    }
+    if (members->has_progress && members->zone_failure_tolerance < 0) {
+        puts("zones survivable  none: there is no majority that is caught up");
+    } else if (members->has_progress) {
+        printf("zones survivable  %d\n", members->zone_failure_tolerance);
+    } else {
+        puts("zones survivable  not known: no leader has told the progress of the members lately");
+    }
+    printf("feature level     %u\n", members->feature_level);
+    for (size_t i = 0; i < members->n_alarms; i++) {
+        const Strongroom__V1__Alarm *alarm = members->alarms[i];
+        const Member *member = members_by_id(members, alarm->member_id);
+        printf("alarm             %s: %s (%" PRIx64 "), index %" PRIu64 "\n",
+               sr_alarm_name(alarm->alarm), member == NULL ? "all members" : member_name(member),
+               alarm->member_id, alarm->index);
+    }
+    const Member *responder =
+        members->header == NULL ? NULL : members_by_id(members, members->header->member_id);
+    if (members->scrub != NULL) {
+        print_scrub(responder == NULL ? "?" : member_name(responder), members->scrub);
+    }
+    for (size_t i = 0; i < members->n_warnings; i++) {
+        printf("warning           %s: %s\n", responder == NULL ? "?" : member_name(responder),
+               members->warnings[i]);
+    }
+}
+
+/* ---- For programs ---- */
+
+static const char *role_name(Strongroom__V1__Role role)
+{
+    switch (role) {
+    case STRONGROOM__V1__ROLE__VOTER:
+        return "voter";
+    case STRONGROOM__V1__ROLE__LEARNER:
+        return "learner";
+    default:
+        return "none";
+    }
+}
+
+static void print_if_known(struct sr_json *json, const char *name, bool is_known, uint64_t value)
+{
+    if (is_known) {
+        sr_json_number(json, name, value);
+    } else {
+        sr_json_null(json, name);
+    }
+}
+
+static void print_member(struct sr_json *json, const Member *member, bool has_progress)
+{
+    sr_json_begin(json, NULL, '{');
+    output_json_id(json, "id", member->id);
+    sr_json_text(json, "name", member->name);
+    sr_json_text(json, "zone", member->zone);
+    sr_json_text(json, "peer_address", member->peer_address);
+    sr_json_begin(json, "client_urls", '[');
+    for (size_t i = 0; i < member->n_client_urls; i++) {
+        sr_json_text(json, NULL, member->client_urls[i]);
+    }
+    sr_json_end(json, ']');
+    sr_json_text(json, "role", role_name(member->role));
+    sr_json_text(json, "wanted", role_name(member->desired_role));
+    sr_json_bool(json, "started", member->started);
+    if (has_progress) {
+        sr_json_bool(json, "up", member->up);
+        sr_json_bool(json, "caught_up", member->caught_up);
+    } else {
+        sr_json_null(json, "up");
+        sr_json_null(json, "caught_up");
+    }
+    sr_json_bool(json, "set_back", member->rolled_back);
+    sr_json_number(json, "match_index", member->match_index);
+    print_if_known(json, "lag_entries", member->up || member->match_index > 0, member->lag_entries);
+    sr_json_text(json, "version", member->version);
+    sr_json_number(json, "feature_level", member->feature_level);
+    sr_json_number(json, "image_bytes", member->snapshot_bytes);
+    sr_json_number(json, "image_total_bytes", member->snapshot_total_bytes);
+    sr_json_end(json, '}');
+}
+
+void members_print_json(const Members *members)
+{
+    struct sr_buf out = {0};
+    struct sr_json json = {.out = &out};
+    sr_json_begin(&json, NULL, '{');
+    output_json_id(&json, "cluster_id", members->header == NULL ? 0 : members->header->cluster_id);
+    output_json_id(&json, "answered_by", members->header == NULL ? 0 : members->header->member_id);
+    sr_json_text(&json, "version", members->version);
+    output_json_id(&json, "leader", members->leader);
+    sr_json_integer(&json, "zones_survivable", members->zone_failure_tolerance);
+    sr_json_bool(&json, "has_progress", members->has_progress);
+    print_if_known(&json, "progress_age_ms", members->progress_age_ms != UINT64_MAX,
+                   members->progress_age_ms);
+    sr_json_number(&json, "feature_level", members->feature_level);
+    sr_json_number(&json, "epoch", members->epoch);
+    if (members->scrub != NULL) {
+        sr_json_begin(&json, "scrub", '{');
+        sr_json_number(&json, "percent", members->scrub->percent);
+        sr_json_number(&json, "completed_ms", members->scrub->completed_ms);
+        sr_json_end(&json, '}');
+    }
+    sr_json_begin(&json, "members", '[');
+    for (size_t i = 0; i < members->n_members; i++) {
+        print_member(&json, members->members[i], members->has_progress);
+    }
+    sr_json_end(&json, ']');
+    sr_json_begin(&json, "alarms", '[');
+    for (size_t i = 0; i < members->n_alarms; i++) {
+        sr_json_begin(&json, NULL, '{');
+        output_json_id(&json, "member_id", members->alarms[i]->member_id);
+        sr_json_text(&json, "alarm", sr_alarm_name(members->alarms[i]->alarm));
+        sr_json_number(&json, "index", members->alarms[i]->index);
+        sr_json_end(&json, '}');
+    }
+    sr_json_end(&json, ']');
+    sr_json_begin(&json, "warnings", '[');
+    for (size_t i = 0; i < members->n_warnings; i++) {
+        sr_json_text(&json, NULL, members->warnings[i]);
+    }
+    sr_json_end(&json, ']');
+    sr_json_end(&json, '}');
+    output_json_put(&json);
+}

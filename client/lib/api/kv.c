@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * get, put and delete. A fence makes a transaction of an operation: it runs if the key of the lock
+ * is still the one that was made at the revision of the token.
+ */
+#include "client/lib/api/kv.h"
+
+#include <string.h>
+
+#include "client/lib/routing.h"
+
+const struct method method_range = {"/etcdserverpb.KV/Range",
+                                    &etcdserverpb__range_response__descriptor};
+static const struct method method_put = {"/etcdserverpb.KV/Put",
+                                         &etcdserverpb__put_response__descriptor};
+static const struct method method_delete = {"/etcdserverpb.KV/DeleteRange",
+                                            &etcdserverpb__delete_range_response__descriptor};
+static const struct method method_txn = {"/etcdserverpb.KV/Txn",
+                                         &etcdserverpb__txn_response__descriptor};
+
+bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes key,
+             const struct strongroom_options *options, struct key_range *ret)
+{
+    const char *error = key_range_validate(key, options);
+    if (error != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "%s", error);
+        return false;
+    }
+    if (!key_range_make(arena, key, options, ret)) {
+        call_fail_no_memory(call);
+        return false;
+    }
+    return true;
+}
+
+struct strongroom_bytes kv_key_below(struct call *call, struct strongroom_bytes name,
+                                     const char *tail)
+{
+    size_t max = STRONGROOM_KEY_MAX - 1 - strlen(tail);
+    if (name.size == 0 || name.size > max) {
+        call_fail(call, STRONGROOM_INVALID, "name: it must have 1 to %zu bytes", max);
+        return (struct strongroom_bytes){0};
+    }
+    size_t size = name.size + 1 + strlen(tail);
+    char *key = call_alloc(call, &call->scratch, size + 1);
+    if (key != NULL) {
+        stpcpy(stpcpy(mempcpy(key, name.data, name.size), "/"), tail);
+    }
+    return (struct strongroom_bytes){key, size};
+}
+
+unsigned kv_read_traits(uint32_t flags)
+{
+    return (flags & STRONGROOM_STALE) != 0 ? CALL_REPEATABLE : CALL_READ;
+}
+
+void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, call_step *then)
+{
+    static const struct method *const methods[] = {NULL, &method_range, &method_put, &method_delete,
+                                                   &method_txn};
+    const struct strongroom_lock *fence = call->fence;
+    if (fence == NULL) {
+        call_send(call, methods[op->request_case], traits, (ProtobufCMessage *)op->request_range,
+                  then);
+    } else if (fence->token <= 0 || fence->key_size == 0 || fence->key_size > sizeof(fence->key)) {
+        call_fail(call, STRONGROOM_INVALID, "options.fence: it is no lock that was acquired");
+    } else {
+        struct operation fenced;
+        Etcdserverpb__Compare held;
+        Etcdserverpb__Compare *condition =
+            condition_make(&held, STRONGROOM_CREATE_REVISION_OF,
+                           binary_of((struct strongroom_bytes){fence->key, fence->key_size}),
+                           STRONGROOM_EQUAL, fence->token);
+        operation_if(&fenced, &condition, 1, &op, 1);
+        call_send(call, &method_txn, traits, &fenced.txn.base, then);
+    }
+}
+
+/* ---- Answers ---- */
+
+struct strongroom_record kv_record(const Mvccpb__KeyValue *kv)
+{
+    static const Mvccpb__KeyValue none = MVCCPB__KEY_VALUE__INIT;
+    kv = kv != NULL ? kv : &none;
+    return (struct strongroom_record){bytes_of(kv->key), bytes_of(kv->value), kv->create_revision,
+                                      kv->mod_revision,  kv->version,         kv->lease};
+}
+
+const struct strongroom_record *kv_records(struct call *call, Mvccpb__KeyValue *const *kvs,
+                                           size_t count)
+{
+    struct strongroom_record *records = call_alloc(call, &call->arena, count * sizeof(*records));
+    for (size_t i = 0; records != NULL && i < count; i++) {
+        records[i] = kv_record(kvs[i]);
+    }
+    return records;
+}
+
+int64_t kv_revision(struct call *call, const Etcdserverpb__ResponseHeader *header)
+{
+    struct strongroom *client = call->client;
+    if (header != NULL && client->term != 0 && header->raft_term > client->term) {
+        routing_alert(client);
+    }
+    if (header != NULL && header->revision > client->revision) {
+        client->revision = header->revision;
+    }
+    return header == NULL ? 0 : header->revision;
+}
+
+static bool is_response_to(const ProtobufCMessage *message, const struct method *method)
+{
+    return message != NULL && message->descriptor == method->response;
+}
+
+/* Returns the header of @message, which is the answer to one get, put or delete. */
+static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, const void *message,
+                                                            struct strongroom_response *ret)
+{
+    const Etcdserverpb__RangeResponse *get = message;
+    const Etcdserverpb__PutResponse *put = message;
+    const Etcdserverpb__DeleteRangeResponse *delete = message;
+    if (is_response_to(message, &method_range)) {
+        *ret = (struct strongroom_response){kv_records(call, get->kvs, get->n_kvs), get->n_kvs,
+                                            get->count, get->more};
+        return get->header;
+    }
+    if (is_response_to(message, &method_put)) {
+        size_t count = put->prev_kv != NULL;
+        *ret = (struct strongroom_response){.records = kv_records(call, &put->prev_kv, count),
+                                            .record_count = count};
+        return put->header;
+    }
+    if (is_response_to(message, &method_delete)) {
+        *ret = (struct strongroom_response){kv_records(call, delete->prev_kvs, delete->n_prev_kvs),
+                                            delete->n_prev_kvs, delete->deleted, false};
+        return delete->header;
+    }
+    call_fail(call, STRONGROOM_PROTOCOL, "the answer does not fit the transaction");
+    return NULL;
+}
+
+static const Etcdserverpb__ResponseHeader *read_response(struct call *call, const void *message)
+{
+    struct strongroom_result *result = &call->result;
+    if (!is_response_to(message, &method_txn)) {
+        struct strongroom_response one = {0};
+        const Etcdserverpb__ResponseHeader *header = read_op_response(call, message, &one);
+        result->records = one.records;
+        result->record_count = call_is_ok(call) ? one.record_count : 0;
+        result->count = one.count;
+        result->more = one.more;
+        return header;
+    }
+    const Etcdserverpb__TxnResponse *txn = message;
+    struct strongroom_response *all =
+        call_alloc(call, &call->arena, txn->n_responses * sizeof(*all));
+    for (size_t i = 0; all != NULL && i < txn->n_responses; i++) {
+        (void)read_op_response(call, txn->responses[i]->response_range, &all[i]);
+    }
+    result->succeeded = txn->succeeded;
+    result->responses = all;
+    result->response_count = call_is_ok(call) ? txn->n_responses : 0;
+    return txn->header;
+}
+
+bool kv_read_response(struct call *call)
+{
+    const Etcdserverpb__TxnResponse *fenced = call->response;
+    if (!call_is_ok(call)) {
+        return false;
+    }
+    if (call->fence == NULL) {
+        call->result.revision = kv_revision(call, read_response(call, call->response));
+    } else if (fenced->succeeded) {
+        (void)read_response(call,
+                            fenced->n_responses == 1 ? fenced->responses[0]->response_range : NULL);
+        call->result.revision = kv_revision(call, fenced->header);
+    } else {
+        call->outcome_unknown =
+            call_has(call, CALL_CHANGES) && call_has(call, CALL_REPEATABLE) && call->tries > 0;
+        call_fail(call, STRONGROOM_EXPIRED, "the lock is no longer held");
+    }
+    return call_is_ok(call);
+}
+
+void kv_finish(struct call *call)
+{
+    (void)kv_read_response(call);
+}
+
+/* ---- The calls ---- */
+
+static void on_one_key(struct call *call)
+{
+    if (kv_read_response(call) && call->result.record_count == 0 &&
+        (call->result.count == 0 || (call->flags & STRONGROOM_COUNT_ONLY) == 0)) {
+        call_fail(call, STRONGROOM_NOT_FOUND, "there is no such key");
+    }
+}
+
+enum strongroom_code strongroom_get(struct strongroom *client, struct strongroom_bytes key,
+                                    const struct strongroom_options *options,
+                                    const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    struct operation get;
+    struct key_range range;
+    if (call != NULL && kv_keys(call, &call->arena, key, options, &range)) {
+        kv_send(call, operation_get(&get, range, options), kv_read_traits(options->flags),
+                range.end.len == 0 ? on_one_key : kv_finish);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_put(struct strongroom *client, struct strongroom_bytes key,
+                                    struct strongroom_bytes value,
+                                    const struct strongroom_options *options,
+                                    const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    struct operation put;
+    if (call != NULL) {
+        kv_send(call, operation_put(&put, binary_of(key), binary_of(value), options), CALL_WRITE,
+                kv_finish);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_delete(struct strongroom *client, struct strongroom_bytes key,
+                                       const struct strongroom_options *options,
+                                       const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    struct operation delete;
+    struct key_range range;
+    if (call != NULL && operation_delete_validate(options) != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "%s", operation_delete_validate(options));
+    } else if (call != NULL && kv_keys(call, &call->arena, key, options, &range)) {
+        kv_send(call, operation_delete(&delete, range, options), CALL_WRITE, kv_finish);
+    }
+    return call_run(client, call, ret);
+}

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A grant has no request id. If it is sent twice, the first lease stays empty and expires. In
+ * return we know when the lease that we got began, and the same code works against an etcd.
+ */
+#include "client/lib/api/lease.h"
+
+#include "client/lib/api/kv.h"
+#include "proto/lease.pb-c.h"
+
+#define ABANDON_MS    10000
+#define ABANDONED_MAX 16384 /* beyond, they are left to expire */
+
+static const struct method method_grant = {"/etcdserverpb.Lease/LeaseGrant",
+                                           &etcdserverpb__lease_grant_response__descriptor};
+static const struct method method_revoke = {"/etcdserverpb.Lease/LeaseRevoke",
+                                            &etcdserverpb__lease_revoke_response__descriptor};
+static const struct method method_time_to_live = {
+    "/etcdserverpb.Lease/LeaseTimeToLive", &etcdserverpb__lease_time_to_live_response__descriptor};
+
+static bool keep_alive(struct call *call)
+{
+    return (call->flags & STRONGROOM_NO_RENEWAL) != 0 ||
+           keepalive_start(call, call->result.lease, call->result.ttl_seconds,
+                           call->attempt.sent_ms);
+}
+
+void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then)
+{
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    request.ttl = ttl_seconds;
+    if (ttl_seconds < 1) {
+        call_fail(call, STRONGROOM_INVALID, "ttl_seconds: it must be 1 or more");
+    } else {
+        call_send(call, &method_grant, CALL_LEASED_WRITE, &request.base, then);
+    }
+}
+
+bool lease_read_grant(struct call *call)
+{
+    const Etcdserverpb__LeaseGrantResponse *response = call->response;
+    if (call_is_ok(call) && (response->id == 0 || response->ttl < 1)) {
+        call_fail(call, STRONGROOM_PROTOCOL, "the answer has no lease");
+    }
+    if (!call_is_ok(call)) {
+        return false;
+    }
+    call->result.lease = response->id;
+    call->result.ttl_seconds = response->ttl;
+    return keep_alive(call);
+}
+
+static void on_granted(struct call *call)
+{
+    (void)lease_read_grant(call);
+}
+
+enum strongroom_code strongroom_lease_grant(struct strongroom *client, int64_t ttl_seconds,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        lease_grant(call, ttl_seconds, on_granted);
+    }
+    return call_run(client, call, ret);
+}
+
+struct renewal {
+    struct sr_list link;
+    struct call *call;
+    int64_t lease;
+};
+
+static void end_renewal(struct call *call)
+{
+    sr_list_remove(&((struct renewal *)call->task)->link);
+    sr_free(call->task);
+}
+
+/* Stop the keeper of @lease, and let no renewal that is on its way start another. */
+static void stop_renewing(struct strongroom *client, int64_t lease)
+{
+    keepalive_stop(client, lease);
+    sr_list_each (at, &client->renewals) {
+        struct renewal *renewal = sr_container(at, struct renewal, link);
+        renewal->call->flags |= renewal->lease == lease ? STRONGROOM_NO_RENEWAL : 0;
+    }
+}
+
+static void on_first_renewal(struct call *call)
+{
+    if (keepalive_read_response(call)) {
+        (void)keep_alive(call);
+    } else if (call->result.code == STRONGROOM_NOT_FOUND) {
+        keepalive_stop(call->client, call->result.lease);
+    }
+}
+
+enum strongroom_code strongroom_lease_renew(struct strongroom *client, int64_t lease,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    struct renewal *renewal = call == NULL ? NULL : sr_try_alloc(sizeof(*renewal));
+    if (renewal != NULL) {
+        *renewal = (struct renewal){.call = call, .lease = lease};
+        sr_list_init(&renewal->link);
+        sr_list_append(&client->renewals, &renewal->link);
+        call->task = renewal;
+        call->cleanup = end_renewal;
+        keepalive_renew(call, lease, on_first_renewal);
+    } else if (call != NULL) {
+        call_fail_no_memory(call);
+    }
+    return call_run(client, call, ret);
+}
+
+static void send_revoke(struct call *call, int64_t lease, unsigned traits, call_step *then)
+{
+    Etcdserverpb__LeaseRevokeRequest request = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    request.id = lease;
+    call_send(call, &method_revoke, traits, &request.base, then);
+}
+
+static void on_abandoned(struct call *call)
+{
+    call->client->revoke_count--;
+}
+
+void lease_abandon(struct strongroom *client, int64_t lease)
+{
+    stop_renewing(client, lease);
+    struct call *call = client->revoke_count < ABANDONED_MAX ? call_new(client, NULL) : NULL;
+    if (call != NULL) {
+        client->revoke_count++;
+        call->deadline_ms = client->now_ms + ABANDON_MS;
+        send_revoke(call, lease, CALL_LEASED_WRITE, on_abandoned);
+    }
+}
+
+static void on_revoked(struct call *call)
+{
+    if (call_is_ok(call)) {
+        call->result.revision =
+            kv_revision(call, ((Etcdserverpb__LeaseRevokeResponse *)call->response)->header);
+    }
+}
+
+enum strongroom_code strongroom_lease_revoke(struct strongroom *client, int64_t lease,
+                                             const struct strongroom_options *options,
+                                             const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (client != NULL) {
+        stop_renewing(client, lease);
+    }
+    if (call != NULL) {
+        send_revoke(call, lease, CALL_WRITE, on_revoked);
+    }
+    return call_run(client, call, ret);
+}
+
+static void on_time_to_live(struct call *call)
+{
+    const Etcdserverpb__LeaseTimeToLiveResponse *response = call->response;
+    if (call_is_ok(call) && response->ttl < 0) {
+        call_fail(call, STRONGROOM_NOT_FOUND, "there is no such lease");
+    }
+    struct strongroom_record *records =
+        call_is_ok(call) ? call_alloc(call, &call->arena, response->n_keys * sizeof(*records))
+                         : NULL;
+    if (records == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < response->n_keys; i++) {
+        records[i] = (struct strongroom_record){
+            .key = bytes_of(response->keys[i]), .value = {"", 0}, .lease = response->id};
+    }
+    call->result.records = records;
+    call->result.record_count = response->n_keys;
+    call->result.lease = response->id;
+    call->result.ttl_seconds = response->ttl;
+    call->result.number = response->grantedttl;
+}
+
+enum strongroom_code strongroom_lease_info(struct strongroom *client, int64_t lease,
+                                           const struct strongroom_options *options,
+                                           const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        Etcdserverpb__LeaseTimeToLiveRequest request =
+            ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+        request.id = lease;
+        request.keys = (options->flags & STRONGROOM_COUNT_ONLY) == 0;
+        call_send(call, &method_time_to_live, CALL_READ | CALL_TO_LEADER, &request.base,
+                  on_time_to_live);
+    }
+    return call_run(client, call, ret);
+}

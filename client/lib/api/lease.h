@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Grants and revokes leases for other calls of the library.
+ */
+#ifndef SR_CLIENT_LIB_API_LEASE_H
+#define SR_CLIENT_LIB_API_LEASE_H
+
+#include "client/lib/keepalive.h"
+
+/* Ask for a lease. @then begins with lease_read_grant. */
+void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then);
+/* Put the lease into the result, and keep it alive unless NO_RENEWAL. False: the call has failed.
+ */
+bool lease_read_grant(struct call *call);
+/* Stop keeping @lease alive, and try to revoke it in the background. */
+void lease_abandon(struct strongroom *client, int64_t lease);
+
+#endif

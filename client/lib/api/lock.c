@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Locks and elections are one queue: each candidate puts a key below the name, with its lease, and
+ * the oldest key holds. Each watches only the key before its own, so that a release wakes one of
+ * them.
+ *
+ *   grant ──► put our key ──► look who is before us ──nobody──► held
+ *                                  ▲         └──► watch that key ──┐
+ *                                  └───────────────────────────────┘
+ *
+ * The server's Lock service would do the same. But it gives up our place when its node fails.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/api/lease.h"
+#include "client/lib/api/stream.h"
+
+#define LEASE_DIGITS "0123456789abcdef" /* as many as the longest id has */
+/* A deadline can fall into the read between two watches. */
+#define RECENT_MS 500
+
+/* The task of a candidate, or of an observer. */
+struct queue {
+    struct strongroom_bytes prefix;
+    struct key_range keys;
+    struct strongroom_stream *watch;
+    call_step *check; /* after each change */
+    struct strongroom_lock lock;
+    struct strongroom_bytes value;
+    int64_t seen;        /* -1: the observer does not wait */
+    uint64_t blocked_ms; /* when a predecessor was last known to exist; 0: never */
+};
+
+static void leave_queue(struct call *call)
+{
+    struct queue *queue = call->task;
+    stream_free(queue->watch);
+    if (!call_is_ok(call) && queue->lock.lease != 0) {
+        enum strongroom_code code = call->result.code;
+        call->result.count = (code == STRONGROOM_TIMEOUT || code == STRONGROOM_UNAVAILABLE) &&
+                             queue->blocked_ms != 0 &&
+                             call->client->now_ms - queue->blocked_ms <= RECENT_MS;
+        lease_abandon(call->client, queue->lock.lease);
+    }
+}
+
+/* NULL: there is no call, or it has failed. */
+static struct queue *new_queue(struct call *call, struct strongroom_bytes name, call_step *check)
+{
+    static const struct strongroom_options below = {.flags = STRONGROOM_PREFIX};
+    struct queue *queue = call == NULL ? NULL : call_alloc(call, &call->scratch, sizeof(*queue));
+    if (queue == NULL) {
+        return NULL;
+    }
+    call->task = queue;
+    call->cleanup = leave_queue;
+    call->fence = NULL;
+    queue->check = check;
+    queue->prefix =
+        (struct strongroom_bytes){kv_key_below(call, name, LEASE_DIGITS).data, name.size + 1};
+    return call_is_ok(call) && kv_keys(call, &call->scratch, queue->prefix, &below, &queue->keys)
+               ? queue
+               : NULL;
+}
+
+static void on_change(struct call *call)
+{
+    struct queue *queue = call->task;
+    if (stream_is_live(queue->watch)) {
+        queue->blocked_ms = call->client->now_ms;
+    }
+    stream_free(queue->watch);
+    queue->watch = NULL;
+    if (call_is_ok(call) || call->result.code == STRONGROOM_COMPACTED) {
+        queue->check(call);
+    }
+}
+
+/* Wait for the key that @call has just read to change. If it has read none, for any key. */
+static void await_change(struct call *call)
+{
+    struct queue *queue = call->task;
+    const struct strongroom_result *read = &call->result;
+    queue->watch = read->record_count > 0
+                       ? watch_after(call, read->records[0].key, 0, read->revision)
+                       : watch_after(call, queue->prefix, STRONGROOM_PREFIX, read->revision);
+    if (queue->watch != NULL) {
+        stream_read(queue->watch, call, on_change);
+    }
+}
+
+/* Read the oldest key, or the youngest one that is older than @before. */
+static void read_by_age(struct call *call, int64_t before, call_step *then)
+{
+    struct operation get;
+    operation_get(&get, ((struct queue *)call->task)->keys,
+                  &(struct strongroom_options){.limit = 1});
+    get.get.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
+    get.get.sort_order = before > 0 ? ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND
+                                    : ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
+    get.get.max_create_revision = before > 0 ? before - 1 : 0;
+    kv_send(call, &get.op, CALL_READ, then);
+}
+
+/* ---- Candidates ---- */
+
+static void on_predecessor(struct call *call)
+{
+    struct queue *queue = call->task;
+    if (!kv_read_response(call) && call->result.code != STRONGROOM_EXPIRED) {
+        return;
+    }
+    int64_t left_ms = keepalive_left_ms(call->client, queue->lock.lease);
+    queue->blocked_ms = call->result.record_count > 0 ? call->client->now_ms : 0;
+    if (!call_is_ok(call) || left_ms == 0) {
+        call_fail(call, STRONGROOM_EXPIRED, "our place in the queue has ended with its lease");
+    } else if (call->result.record_count == 0) {
+        call->result = (struct strongroom_result){
+            .revision = call->result.revision, .lease = queue->lock.lease, .lock = &queue->lock};
+    } else if (call->result.records[0].lease == 0) {
+        call->result.hint = "choose a name with no records below it, such as locks/NAME";
+        call_fail(call, STRONGROOM_INVALID,
+                  "name: there is a record below it, which would block the lock forever");
+    } else if ((call->flags & STRONGROOM_TRY) != 0) {
+        call->result.hint = "try again later, or wait for it";
+        call_fail(call, STRONGROOM_UNAVAILABLE, "somebody else holds the lock");
+    } else {
+        await_change(call);
+        /* Look again when our lease would end, unless it is renewed. */
+        call->wake_ms = call->client->now_ms + (uint64_t)left_ms;
+    }
+}
+
+static void check_predecessor(struct call *call)
+{
+    read_by_age(call, ((struct queue *)call->task)->lock.token, on_predecessor);
+}
+
+static void on_joined(struct call *call)
+{
+    struct queue *queue = call->task;
+    const struct strongroom_result *result = &call->result;
+    if (!kv_read_response(call)) {
+        call->result.code =
+            result->code == STRONGROOM_NOT_FOUND ? STRONGROOM_EXPIRED : result->code;
+        return;
+    }
+    bool existed = result->response_count == 1 && result->responses[0].record_count == 1;
+    queue->lock.token =
+        existed ? result->responses[0].records[0].create_revision : result->revision;
+    call->fence = &queue->lock; /* each look also checks that our key is still there */
+    check_predecessor(call);
+}
+
+static void on_lease(struct call *call)
+{
+    struct queue *queue = call->task;
+    struct strongroom_lock *lock = &queue->lock;
+    if (!lease_read_grant(call)) {
+        return;
+    }
+    char digits[sizeof(LEASE_DIGITS)];
+    lock->lease = call->result.lease;
+    size_t size = (size_t)snprintf(digits, sizeof(digits), "%" PRIx64, (uint64_t)lock->lease);
+    memcpy(mempcpy(lock->key, queue->prefix.data, queue->prefix.size), digits, size);
+    lock->key_size = queue->prefix.size + size;
+
+    ProtobufCBinaryData key = {lock->key_size, (uint8_t *)lock->key};
+    struct operation parts[3];
+    Etcdserverpb__Compare absent;
+    Etcdserverpb__Compare *condition =
+        condition_make(&absent, STRONGROOM_VERSION_OF, key, STRONGROOM_EQUAL, 0);
+    Etcdserverpb__RequestOp *put =
+        operation_put(&parts[0], key, binary_of(queue->value),
+                      &(struct strongroom_options){.lease = lock->lease});
+    Etcdserverpb__RequestOp *get = operation_get(&parts[1], (struct key_range){.key = key}, NULL);
+    Etcdserverpb__RequestOp *join = operation_if(&parts[2], &condition, 1, &put, 1);
+    join->request_txn->failure = &get;
+    join->request_txn->n_failure = 1;
+    kv_send(call, join, CALL_LEASED_WRITE, on_joined);
+}
+
+enum strongroom_code strongroom_campaign(struct strongroom *client, struct strongroom_bytes name,
+                                         struct strongroom_bytes value, int64_t ttl_seconds,
+                                         const struct strongroom_options *options,
+                                         const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    struct queue *queue = new_queue(call, name, check_predecessor);
+    const char *copy = queue == NULL ? NULL : call_copy(call, &call->scratch, value);
+    if (copy != NULL) {
+        queue->value = (struct strongroom_bytes){copy, value.size};
+        call->flags &= ~(uint32_t)STRONGROOM_NO_RENEWAL;
+        lease_grant(call, ttl_seconds, on_lease);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_acquire(struct strongroom *client, struct strongroom_bytes name,
+                                        int64_t ttl_seconds,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret)
+{
+    return strongroom_campaign(client, name, strongroom_text(""), ttl_seconds, options, ret);
+}
+
+enum strongroom_code strongroom_release(struct strongroom *client,
+                                        const struct strongroom_lock *lock,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret)
+{
+    return strongroom_lease_revoke(client, lock->lease, options, ret);
+}
+
+enum strongroom_code strongroom_proclaim(struct strongroom *client,
+                                         const struct strongroom_lock *lock,
+                                         struct strongroom_bytes value,
+                                         const struct strongroom_options *options,
+                                         const struct strongroom_result **ret)
+{
+    struct strongroom_options fenced = options != NULL ? *options : (struct strongroom_options){0};
+    fenced.fence = lock;
+    fenced.lease = lock->lease;
+    return strongroom_put(client, (struct strongroom_bytes){lock->key, lock->key_size}, value,
+                          &fenced, ret);
+}
+
+/* ---- Observers ---- */
+
+static void on_leader(struct call *call)
+{
+    const struct queue *queue = call->task;
+    if (!kv_read_response(call) ||
+        (call->result.record_count > 0 && call->result.records[0].mod_revision != queue->seen)) {
+        return;
+    }
+    if (queue->seen < 0) {
+        call_fail(call, STRONGROOM_NOT_FOUND, "nobody leads");
+    } else {
+        await_change(call);
+    }
+}
+
+static void check_leader(struct call *call)
+{
+    read_by_age(call, 0, on_leader);
+}
+
+enum strongroom_code strongroom_observe(struct strongroom *client, struct strongroom_bytes name,
+                                        int64_t seen, const struct strongroom_options *options,
+                                        const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    struct queue *queue = new_queue(call, name, check_leader);
+    if (queue != NULL) {
+        queue->seen = seen;
+        check_leader(call);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_leader(struct strongroom *client, struct strongroom_bytes name,
+                                       const struct strongroom_options *options,
+                                       const struct strongroom_result **ret)
+{
+    return strongroom_observe(client, name, -1, options, ret);
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * In etcd's API an end of one zero byte means "no end", and there is no empty key.
+ */
+#include "client/lib/api/operation.h"
+
+#include <string.h>
+
+static const struct strongroom_options no_options;
+
+bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, ProtobufCBinaryData *ret)
+{
+    *ret = binary_of(bytes);
+    if (bytes.size > 0) {
+        void *copy = sr_arena_alloc(arena, bytes.size);
+        ret->data = copy == NULL ? NULL : memcpy(copy, bytes.data, bytes.size);
+    }
+    return ret->data != NULL;
+}
+
+const char *key_range_validate(struct strongroom_bytes key,
+                               const struct strongroom_options *options)
+{
+    int ends = ((options->flags & STRONGROOM_PREFIX) != 0) +
+               ((options->flags & STRONGROOM_FROM_KEY) != 0) + (options->end.size > 0);
+    return ends > 1 ? "options: PREFIX, FROM_KEY and end exclude each other"
+           /* A prefix that is NULL by mistake must not stand for all keys. */
+           : key.data == NULL           ? "key: it is NULL"
+           : key.size == 0 && ends == 0 ? "key: it is empty"
+           : options->revision < 0      ? "options.revision: it is negative"
+           : options->limit < 0         ? "options.limit: it is negative"
+                                        : NULL;
+}
+
+bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
+                    const struct strongroom_options *options, struct key_range *ret)
+{
+    const struct strongroom_bytes zero = {"", 1};
+    struct strongroom_bytes end = options->end;
+    bool is_prefix = (options->flags & STRONGROOM_PREFIX) != 0;
+    if (is_prefix) {
+        end = key;
+        while (end.size > 0 && (uint8_t)end.data[end.size - 1] == 0xff) {
+            end.size--;
+        }
+    }
+    bool is_endless = (is_prefix && end.size == 0) || (options->flags & STRONGROOM_FROM_KEY) != 0;
+    if (!binary_copy(arena, key.size > 0 ? key : zero, &ret->key) ||
+        !binary_copy(arena, is_endless ? zero : end, &ret->end)) {
+        return false;
+    }
+    if (is_prefix && !is_endless) {
+        ret->end.data[end.size - 1]++;
+    }
+    return true;
+}
+
+static Etcdserverpb__RequestOp *begin_op(struct operation *operation,
+                                         Etcdserverpb__RequestOp__RequestCase kind)
+{
+    etcdserverpb__request_op__init(&operation->op);
+    operation->op.request_case = kind;
+    operation->op.request_range = &operation->get; /* both are unions */
+    return &operation->op;
+}
+
+Etcdserverpb__RequestOp *operation_get(struct operation *operation, struct key_range range,
+                                       const struct strongroom_options *options)
+{
+    Etcdserverpb__RangeRequest *get = &operation->get;
+    options = options != NULL ? options : &no_options;
+    etcdserverpb__range_request__init(get);
+    get->key = range.key;
+    get->range_end = range.end;
+    get->revision = options->revision;
+    get->limit = options->limit;
+    get->serializable = (options->flags & STRONGROOM_STALE) != 0;
+    get->keys_only = (options->flags & STRONGROOM_KEYS_ONLY) != 0;
+    get->count_only = (options->flags & STRONGROOM_COUNT_ONLY) != 0;
+    if ((options->flags & STRONGROOM_DESCENDING) != 0) {
+        get->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    }
+    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE);
+}
+
+Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBinaryData key,
+                                       ProtobufCBinaryData value,
+                                       const struct strongroom_options *options)
+{
+    options = options != NULL ? options : &no_options;
+    etcdserverpb__put_request__init(&operation->put);
+    operation->put.key = key;
+    operation->put.value = value;
+    operation->put.lease = options->lease;
+    operation->put.prev_kv = (options->flags & STRONGROOM_PREVIOUS) != 0;
+    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT);
+}
+
+Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct key_range range,
+                                          const struct strongroom_options *options)
+{
+    etcdserverpb__delete_range_request__init(&operation->delete);
+    operation->delete.key = range.key;
+    operation->delete.range_end = range.end;
+    operation->delete.prev_kv = options != NULL && (options->flags & STRONGROOM_PREVIOUS) != 0;
+    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE);
+}
+
+const char *operation_delete_validate(const struct strongroom_options *options)
+{
+    bool is_narrowed = options != NULL && (options->limit != 0 || options->revision != 0 ||
+                                           (options->flags & STRONGROOM_COUNT_ONLY) != 0);
+    return is_narrowed ? "options: a delete has no limit, revision or COUNT_ONLY" : NULL;
+}
+
+Etcdserverpb__RequestOp *operation_if(struct operation *operation,
+                                      Etcdserverpb__Compare **conditions, size_t condition_count,
+                                      Etcdserverpb__RequestOp **ops, size_t op_count)
+{
+    etcdserverpb__txn_request__init(&operation->txn);
+    operation->txn.compare = conditions;
+    operation->txn.n_compare = condition_count;
+    operation->txn.success = ops;
+    operation->txn.n_success = op_count;
+    return begin_op(operation, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN);
+}
+
+Etcdserverpb__Compare *condition_make(Etcdserverpb__Compare *compare, enum strongroom_field field,
+                                      ProtobufCBinaryData key, enum strongroom_relation relation,
+                                      int64_t number)
+{
+    /* Our enums have etcd's numbers, and the fields of its union have the order of its targets. */
+    etcdserverpb__compare__init(compare);
+    compare->key = key;
+    compare->result = (Etcdserverpb__Compare__CompareResult)relation;
+    compare->target = (Etcdserverpb__Compare__CompareTarget)field;
+    compare->target_union_case =
+        (Etcdserverpb__Compare__TargetUnionCase)(ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION +
+                                                 (int)field);
+    compare->version = number;
+    return compare;
+}

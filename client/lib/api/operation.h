@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes the messages of etcd's KV service from keys and options. They point to the bytes that they
+ * are given, and into themselves: do not move them. Nothing here needs the mutex.
+ */
+#ifndef SR_CLIENT_LIB_API_OPERATION_H
+#define SR_CLIENT_LIB_API_OPERATION_H
+
+#include "base/alloc.h"
+#include "client/lib/strongroom.h"
+#include "proto/rpc.pb-c.h"
+
+struct operation {
+    Etcdserverpb__RequestOp op;
+    union {
+        Etcdserverpb__RangeRequest get;
+        Etcdserverpb__PutRequest put;
+        Etcdserverpb__DeleteRangeRequest delete;
+        Etcdserverpb__TxnRequest txn;
+    };
+};
+
+/* A key, or with `end` a range, as etcd spells it. */
+struct key_range {
+    ProtobufCBinaryData key;
+    ProtobufCBinaryData end;
+};
+
+static inline ProtobufCBinaryData binary_of(struct strongroom_bytes bytes)
+{
+    return (ProtobufCBinaryData){bytes.size,
+                                 (uint8_t *)(uintptr_t)(bytes.size > 0 ? bytes.data : "")};
+}
+
+static inline struct strongroom_bytes bytes_of(ProtobufCBinaryData binary)
+{
+    return (struct strongroom_bytes){binary.len > 0 ? (const char *)binary.data : "", binary.len};
+}
+
+/* Copy @bytes into @arena. False: no memory. */
+bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, ProtobufCBinaryData *ret);
+/* What is wrong with @key and @options, or NULL. */
+const char *key_range_validate(struct strongroom_bytes key,
+                               const struct strongroom_options *options);
+/* The keys that they name, copied into @arena. False: no memory. */
+bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
+                    const struct strongroom_options *options, struct key_range *ret);
+
+/* Each fills in @operation, and returns its `op`. @options may be NULL. */
+Etcdserverpb__RequestOp *operation_get(struct operation *operation, struct key_range range,
+                                       const struct strongroom_options *options);
+Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBinaryData key,
+                                       ProtobufCBinaryData value,
+                                       const struct strongroom_options *options);
+Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct key_range range,
+                                          const struct strongroom_options *options);
+/* What in @options looks as if it made a delete smaller, and does not. NULL: nothing. */
+const char *operation_delete_validate(const struct strongroom_options *options);
+/* A transaction without an else. */
+Etcdserverpb__RequestOp *operation_if(struct operation *operation,
+                                      Etcdserverpb__Compare **conditions, size_t condition_count,
+                                      Etcdserverpb__RequestOp **ops, size_t op_count);
+/* Fill in @compare, and return it. */
+Etcdserverpb__Compare *condition_make(Etcdserverpb__Compare *compare, enum strongroom_field field,
+                                      ProtobufCBinaryData key, enum strongroom_relation relation,
+                                      int64_t number);
+
+#endif

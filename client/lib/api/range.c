@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A range as a stream. The first page fixes the revision. The rest comes by RangeStream where the
+ * server has it, since for each page of a Range a server counts all keys that are left.
+ */
+#include "client/lib/api/stream.h"
+
+#include <string.h>
+
+#define PAGE_RECORDS 128 /* of the largest values, these still fit into an answer */
+
+static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream",
+                                                  &etcdserverpb__range_stream_response__descriptor};
+
+struct range {
+    struct strongroom_stream stream;
+    struct operation next_page; /* asks for the next page */
+    size_t key_capacity;        /* of its key */
+    int64_t left;               /* records */
+    bool has_started;
+    bool may_stream;
+    bool is_streaming; /* the messages are those of RangeStream */
+};
+
+static void request_next_page(struct strongroom_stream *stream, struct call *rpc)
+{
+    struct range *range = (struct range *)stream;
+    Etcdserverpb__RangeRequest request = range->next_page.get;
+    unsigned traits =
+        (request.serializable ? CALL_REPEATABLE : CALL_READ) | CALL_STREAM | CALL_LONG;
+    range->is_streaming = range->has_started && range->may_stream;
+    request.limit = range->is_streaming ? 0 : request.limit;
+    call_send(rpc, range->is_streaming ? &method_range_stream : &method_range, traits,
+              &request.base, stream_on_end);
+}
+
+/* The rest begins with @last and a zero byte. */
+static bool advance_past(struct range *range, struct call *reader, ProtobufCBinaryData last)
+{
+    ProtobufCBinaryData *key = &range->next_page.get.key;
+    if (last.len >= range->key_capacity) {
+        uint8_t *buffer = call_alloc(reader, &range->stream.arena, 2 * last.len + 1);
+        if (buffer == NULL) {
+            return false;
+        }
+        key->data = buffer;
+        range->key_capacity = 2 * last.len + 1;
+    }
+    memcpy(key->data, bytes_of(last).data, last.len);
+    key->data[last.len] = 0;
+    key->len = last.len + 1;
+    return true;
+}
+
+static bool deliver_page(struct range *range, struct call *reader,
+                         const Etcdserverpb__RangeResponse *page)
+{
+    struct strongroom_result *result = &reader->result;
+    if (page->n_kvs > 0) {
+        result->records = kv_records(reader, page->kvs, page->n_kvs);
+        if (result->records == NULL ||
+            !advance_past(range, reader, page->kvs[page->n_kvs - 1]->key)) {
+            return false;
+        }
+        result->record_count = page->n_kvs;
+        range->left -= (int64_t)page->n_kvs;
+        range->stream.idle_rpcs = 0;
+        call_finish(reader);
+    }
+    result->more = range->is_streaming ? range->left > 0 : page->more;
+    if (!result->more) {
+        range->stream.end_revision = result->revision;
+        stream_end(&range->stream, STRONGROOM_END, "the range has no more records");
+    }
+    return true;
+}
+
+static bool on_page(struct strongroom_stream *stream, struct call *reader, struct sr_bytes packed)
+{
+    struct range *range = (struct range *)stream;
+    if (!call_unpack(reader, (range->is_streaming ? &method_range_stream : &method_range)->response,
+                     packed)) {
+        return false;
+    }
+    const Etcdserverpb__RangeResponse *page =
+        range->is_streaming
+            ? ((Etcdserverpb__RangeStreamResponse *)reader->response)->range_response
+            : reader->response;
+    if (page == NULL) {
+        return true;
+    }
+    if (!range->has_started) {
+        range->has_started = true;
+        range->left = page->count > 0 ? page->count : 0;
+        if (range->next_page.get.revision == 0) {
+            range->next_page.get.revision = kv_revision(reader, page->header);
+        }
+    }
+    reader->result.revision = range->next_page.get.revision;
+    if (reader->is_opening) {
+        reader->result.count = range->left;
+        call_finish(reader);
+        return false;
+    }
+    return deliver_page(range, reader, page);
+}
+
+static bool range_should_resume(struct strongroom_stream *stream, const struct call *rpc)
+{
+    struct range *range = (struct range *)stream;
+    if (range->is_streaming &&
+        (call_is_ok(rpc) || rpc->result.grpc_code == SR_GRPC_UNIMPLEMENTED)) {
+        range->may_stream = false;
+        return true;
+    }
+    /* A stale read may have gone on to a node that is behind. */
+    return call_is_ok(rpc) || rpc->is_broken ||
+           (range->has_started && sr_api_error_of_text(rpc->message) == SR_API_FUTURE_REVISION);
+}
+
+struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes key,
+                                    const struct strongroom_options *options)
+{
+    static const struct stream_kind kind = {sizeof(struct range), request_next_page, on_page,
+                                            range_should_resume};
+    if ((options->flags & (STRONGROOM_DESCENDING | STRONGROOM_COUNT_ONLY)) != 0) {
+        call_fail(call, STRONGROOM_INVALID,
+                  "options: DESCENDING and COUNT_ONLY are for strongroom_get");
+        return NULL;
+    }
+    struct key_range keys;
+    struct range *range = stream_new(call, &kind);
+    if (range == NULL || !kv_keys(call, &range->stream.arena, key, options, &keys)) {
+        stream_free((struct strongroom_stream *)range);
+        return NULL;
+    }
+    operation_get(&range->next_page, keys, options);
+    range->may_stream = options->limit == 0;
+    range->next_page.get.limit = options->limit == 0 ? PAGE_RECORDS : options->limit;
+    return &range->stream;
+}

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What ranges, watches and the user's own streams share, and the public functions for all of them.
+ */
+#include "client/lib/api/stream.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/routing.h"
+
+#define STREAMS_MAX        2048 /* half of what a connection carries */
+#define KEPT_BYTES_MAX     ((size_t)4 << 20)
+#define ARENA_BYTES_MAX    ((size_t)1 << 30)
+#define BACKOFF_INITIAL_MS 10
+#define BACKOFF_MAX_MS     200
+
+static void pump(struct strongroom_stream *stream);
+
+void *stream_new(struct call *call, const struct stream_kind *kind)
+{
+    struct strongroom *client = call->client;
+    if (client->stream_count == STREAMS_MAX) {
+        call_fail(call, STRONGROOM_LIMIT, "a client has at most %d streams", STREAMS_MAX);
+        return NULL;
+    }
+    struct strongroom_stream *stream = sr_try_zalloc(kind->size);
+    if (stream == NULL) {
+        call_fail_no_memory(call);
+        return NULL;
+    }
+    stream->kind = kind;
+    stream->client = client;
+    stream->generation = call->generation;
+    stream->flags = call->flags & STRONGROOM_FAIL_FAST;
+    sr_arena_init(&stream->arena, ARENA_BYTES_MAX);
+    sr_list_init(&stream->readers);
+    client->stream_count++;
+    client->references++;
+    return stream;
+}
+
+void stream_restart(struct strongroom_stream *stream)
+{
+    call_drop(stream->rpc);
+    stream->rpc = NULL;
+    stream->input.size = stream->consumed_bytes = stream->unacked_bytes = 0;
+}
+
+void stream_end(struct strongroom_stream *stream, enum strongroom_code code, const char *message)
+{
+    stream_restart(stream);
+    stream->end = code;
+    stream->grpc_code = 0;
+    snprintf(stream->message, sizeof(stream->message), "%s", message);
+}
+
+static void cancel_stream(struct strongroom_stream *stream)
+{
+    stream_end(stream, STRONGROOM_CANCELLED, "the stream was cancelled");
+    pump(stream);
+}
+
+void stream_free(struct strongroom_stream *stream)
+{
+    if (stream != NULL) {
+        cancel_stream(stream);
+        stream->client->stream_count--;
+        stream->client->references--;
+        sr_buf_close(&stream->input);
+        sr_arena_close(&stream->arena);
+        sr_free(stream);
+    }
+}
+
+bool stream_is_live(const struct strongroom_stream *stream)
+{
+    const struct call *rpc = stream->rpc;
+    return rpc != NULL && rpc->state == CALL_SENT && rpc->attempt.has_data &&
+           routing_is_healthy(rpc->attempt.endpoint);
+}
+
+/* ---- The feed ---- */
+
+static struct call *reader_of(const struct strongroom_stream *stream)
+{
+    return sr_list_is_empty(&stream->readers) ? NULL : call_of(stream->readers.next);
+}
+
+static void on_data(struct call *rpc, size_t size)
+{
+    struct strongroom_stream *stream = rpc->task;
+    stream->unacked_bytes += size;
+    stream->flags = 0; /* FAIL_FAST was for the call that opened it */
+    stream->login = rpc->attempt.login;
+    memcpy(stream->url, rpc->url, sizeof(stream->url));
+    pump(stream);
+}
+
+void stream_on_end(struct call *rpc)
+{
+    struct strongroom_stream *stream = rpc->task;
+    stream->rpc = NULL;
+    memcpy(stream->url, rpc->url, sizeof(stream->url));
+    if (rpc->result.code == STRONGROOM_NO_MEMORY && !call_has(rpc, CALL_RAW)) {
+        if (reader_of(stream) != NULL) { /* the next one asks again */
+            call_fail_no_memory(reader_of(stream));
+        }
+        return;
+    }
+    if (!stream->kind->should_resume(stream, rpc)) {
+        stream->end = call_is_ok(rpc) ? STRONGROOM_END : rpc->result.code;
+        stream->grpc_code = rpc->result.grpc_code;
+        snprintf(stream->message, sizeof(stream->message), "%s",
+                 call_is_ok(rpc) ? "the stream has ended" : rpc->message);
+    }
+    pump(stream);
+}
+
+static bool start_rpc(struct strongroom_stream *stream)
+{
+    stream_restart(stream);
+    struct call *rpc = call_new(stream->client, stream);
+    if (rpc == NULL) {
+        return false;
+    }
+    stream->rpc = rpc;
+    rpc->flags = stream->flags;
+    rpc->input = &stream->input;
+    rpc->on_data = on_data;
+    stream->kind->send_request(stream, rpc);
+    if (stream->idle_rpcs > 1 && rpc->state == CALL_QUEUED) {
+        routing_delay(rpc, client_backoff_ms(stream->client, stream->idle_rpcs - 2,
+                                             BACKOFF_INITIAL_MS, BACKOFF_MAX_MS));
+    }
+    stream->idle_rpcs++;
+    return true;
+}
+
+/* ---- The reader ---- */
+
+/* False: no whole message has arrived. */
+static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
+{
+    size_t left = stream->input.size - stream->consumed_bytes;
+    if (left < GRPC_PREFIX_BYTES) {
+        return false;
+    }
+    const uint8_t *prefix = stream->input.data + stream->consumed_bytes;
+    *ret = (struct sr_bytes){prefix + GRPC_PREFIX_BYTES, sr_get_u32(prefix + 1)};
+    if (prefix[0] != 0 || ret->size > GRPC_MESSAGE_BYTES_MAX) {
+        stream_end(stream, STRONGROOM_PROTOCOL, "a message is compressed, or larger than 256 MiB");
+        return false;
+    }
+    return ret->size <= left - GRPC_PREFIX_BYTES;
+}
+
+/* All whole messages are taken: let the server send more. */
+static void release_input(struct strongroom_stream *stream)
+{
+    if (stream->consumed_bytes > 0) {
+        sr_buf_consume(&stream->input, stream->consumed_bytes);
+        stream->consumed_bytes = 0;
+    }
+    if (stream->input.size == 0 && stream->input.capacity > KEPT_BYTES_MAX) {
+        sr_buf_close(&stream->input);
+    }
+    if (stream->unacked_bytes > 0 && stream->rpc != NULL && stream->rpc->state == CALL_SENT) {
+        connection_consume(stream->rpc, stream->unacked_bytes);
+        stream->unacked_bytes = 0;
+    }
+}
+
+static void pump(struct strongroom_stream *stream)
+{
+    struct sr_bytes packed;
+    struct call *reader = reader_of(stream);
+    const struct replacement *replacement = &stream->client->replacement;
+    if (stream->generation != replacement->generation && stream->end != STRONGROOM_CANCELLED) {
+        stream_end(stream, STRONGROOM_REPLACED, replacement->message); /* drops what has arrived */
+    }
+    if (reader != NULL) {
+        memcpy(reader->url, stream->url, sizeof(reader->url));
+    }
+    for (; peek(stream, &packed); reader = reader_of(stream)) {
+        if (reader == NULL || !stream->kind->on_message(stream, reader, packed)) {
+            return;
+        }
+        if (stream->input.size > 0) { /* or else the kind has dropped all of it */
+            stream->consumed_bytes += GRPC_PREFIX_BYTES + packed.size;
+        }
+    }
+    release_input(stream);
+    if (stream->end == STRONGROOM_END && stream->input.size > 0) {
+        stream_end(stream, STRONGROOM_PROTOCOL, "the stream ends within a message");
+    }
+    if (stream->end == STRONGROOM_OK) {
+        if (stream->rpc == NULL && !start_rpc(stream) && reader != NULL) {
+            call_fail_no_memory(reader);
+        }
+    } else if (reader != NULL) {
+        reader->result.grpc_code = stream->grpc_code;
+        reader->result.revision = stream->end_revision;
+        call_fail(reader, stream->end, "%s", stream->message);
+    }
+}
+
+void stream_read(struct strongroom_stream *stream, struct call *call, call_step *then)
+{
+    if (reader_of(stream) != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "stream: another call waits for it");
+        return;
+    }
+    call_park(call, &stream->readers, CALL_NEVER, then);
+    pump(stream);
+}
+
+/* ---- The calls ---- */
+
+static enum strongroom_code open_stream(struct strongroom *client, stream_maker *make,
+                                        struct strongroom_bytes key,
+                                        struct strongroom_stream **ret_stream,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    *ret_stream = call == NULL ? NULL : make(call, key, options);
+    if (*ret_stream != NULL) {
+        call->is_opening = true;
+        stream_read(*ret_stream, call, NULL);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_range(struct strongroom *client, struct strongroom_bytes key,
+                                      struct strongroom_stream **ret_stream,
+                                      const struct strongroom_options *options,
+                                      const struct strongroom_result **ret)
+{
+    return open_stream(client, range_new, key, ret_stream, options, ret);
+}
+
+enum strongroom_code strongroom_watch(struct strongroom *client, struct strongroom_bytes key,
+                                      struct strongroom_stream **ret_stream,
+                                      const struct strongroom_options *options,
+                                      const struct strongroom_result **ret)
+{
+    return open_stream(client, watch_new, key, ret_stream, options, ret);
+}
+
+enum strongroom_code strongroom_next(struct strongroom_stream *stream,
+                                     const struct strongroom_options *options,
+                                     const struct strongroom_result **ret)
+{
+    struct strongroom *client = stream == NULL ? NULL : stream->client;
+    struct call *call = call_begin(client, &options);
+    if (stream != NULL && call != NULL) {
+        stream_read(stream, call, NULL);
+    }
+    return call_run(client, call, ret);
+}
+
+static void with_mutex(struct strongroom_stream *stream, void (*act)(struct strongroom_stream *))
+{
+    if (stream != NULL) {
+        struct strongroom *client = stream->client;
+        client_lock(client);
+        act(stream);
+        client_unlock(client);
+    }
+}
+
+void strongroom_stream_cancel(struct strongroom_stream *stream)
+{
+    with_mutex(stream, cancel_stream);
+}
+
+void strongroom_stream_close(struct strongroom_stream *stream)
+{
+    with_mutex(stream, stream_free);
+}

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The builder of transactions. It remembers its first mistake, and from then on does nothing.
+ */
+#include "client/lib/api/kv.h"
+#include "proto/limits.h"
+
+#define TXN_BYTES_MAX ((size_t)1 << 30)
+
+struct strongroom_txn {
+    struct sr_arena arena;
+    const char *error;
+    bool out_of_memory;
+    bool writes;
+    bool is_else; /* the branch that is being built */
+    size_t condition_count;
+    size_t op_counts[2];
+    Etcdserverpb__Compare *conditions[SR_TXN_OPS_MAX];
+    Etcdserverpb__RequestOp *ops[2][SR_TXN_OPS_MAX];
+};
+
+struct strongroom_txn *strongroom_txn_new(void)
+{
+    struct strongroom_txn *txn = sr_try_zalloc(sizeof(*txn));
+    if (txn != NULL) {
+        sr_arena_init(&txn->arena, TXN_BYTES_MAX);
+    }
+    return txn;
+}
+
+void strongroom_txn_reset(struct strongroom_txn *txn)
+{
+    if (txn != NULL) {
+        sr_arena_reset(&txn->arena);
+        *txn = (struct strongroom_txn){.arena = txn->arena};
+    }
+}
+
+void strongroom_txn_free(struct strongroom_txn *txn)
+{
+    if (txn != NULL) {
+        sr_arena_close(&txn->arena);
+        sr_free(txn);
+    }
+}
+
+/* Note @error, which may be NULL. Returns whether @txn is still sound. */
+static bool check_txn(struct strongroom_txn *txn, const char *error)
+{
+    if (txn != NULL && txn->error == NULL) {
+        txn->error = error;
+    }
+    return txn != NULL && txn->error == NULL && !txn->out_of_memory;
+}
+
+/* Copy the keys of a new part, and return @size bytes for it. NULL: @txn has failed. */
+static void *alloc_element(struct strongroom_txn *txn, size_t size, struct strongroom_bytes key,
+                           const struct strongroom_options *options, struct key_range *ret)
+{
+    static const struct strongroom_options none;
+    options = options != NULL ? options : &none;
+    if (!check_txn(txn, key_range_validate(key, options))) {
+        return NULL;
+    }
+    void *element = sr_arena_alloc(&txn->arena, size);
+    txn->out_of_memory = element == NULL || !key_range_make(&txn->arena, key, options, ret);
+    return txn->out_of_memory ? NULL : element;
+}
+
+void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
+                       struct strongroom_bytes key, enum strongroom_relation relation,
+                       int64_t number)
+{
+    struct key_range range;
+    Etcdserverpb__Compare *compare = alloc_element(txn, sizeof(*compare), key, NULL, &range);
+    bool is_known =
+        ((unsigned)field <= STRONGROOM_MOD_REVISION_OF || field == STRONGROOM_LEASE_OF) &&
+        (unsigned)relation <= STRONGROOM_NOT_EQUAL;
+    if (compare != NULL &&
+        check_txn(txn, is_known ? NULL : "a condition has an unknown field or relation") &&
+        check_txn(txn, txn->condition_count < SR_TXN_OPS_MAX ? NULL : "more than 128 conditions")) {
+        txn->conditions[txn->condition_count++] =
+            condition_make(compare, field, range.key, relation, number);
+    }
+}
+
+void strongroom_txn_if_value(struct strongroom_txn *txn, struct strongroom_bytes key,
+                             enum strongroom_relation relation, struct strongroom_bytes value)
+{
+    strongroom_txn_if(txn, STRONGROOM_VERSION_OF, key, relation, 0);
+    if (check_txn(txn, NULL)) {
+        Etcdserverpb__Compare *compare = txn->conditions[txn->condition_count - 1];
+        compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
+        txn->out_of_memory = !binary_copy(&txn->arena, value, &compare->value);
+    }
+}
+
+static void add_op(struct strongroom_txn *txn, Etcdserverpb__RequestOp *op,
+                   const struct strongroom_options *options)
+{
+    size_t *count = &txn->op_counts[txn->is_else];
+    bool is_for_commit = options != NULL && (options->fence != NULL || options->repeat != NULL);
+    if (check_txn(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
+        check_txn(txn, *count < SR_TXN_OPS_MAX ? NULL : "more than 128 operations in a branch")) {
+        txn->ops[txn->is_else][(*count)++] = op;
+        txn->writes |= op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    }
+}
+
+void strongroom_txn_get(struct strongroom_txn *txn, struct strongroom_bytes key,
+                        const struct strongroom_options *options)
+{
+    struct key_range range;
+    struct operation *get = alloc_element(txn, sizeof(*get), key, options, &range);
+    if (get != NULL) {
+        add_op(txn, operation_get(get, range, options), options);
+    }
+}
+
+void strongroom_txn_put(struct strongroom_txn *txn, struct strongroom_bytes key,
+                        struct strongroom_bytes value, const struct strongroom_options *options)
+{
+    struct key_range range;
+    struct operation *put = alloc_element(txn, sizeof(*put), key, NULL, &range);
+    if (put != NULL) {
+        ProtobufCBinaryData copy;
+        txn->out_of_memory = !binary_copy(&txn->arena, value, &copy);
+        add_op(txn, operation_put(put, range.key, copy, options), options);
+    }
+}
+
+void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes key,
+                           const struct strongroom_options *options)
+{
+    struct key_range range;
+    struct operation *delete = alloc_element(txn, sizeof(*delete), key, options, &range);
+    if (delete != NULL && check_txn(txn, operation_delete_validate(options))) {
+        add_op(txn, operation_delete(delete, range, options), options);
+    }
+}
+
+void strongroom_txn_else(struct strongroom_txn *txn)
+{
+    if (txn != NULL && check_txn(txn, txn->is_else ? "a second else" : NULL)) {
+        txn->is_else = true;
+    }
+}
+
+static void on_conditions(struct call *call)
+{
+    kv_finish(call);
+    call->result.response_count = 0;
+}
+
+/* A node would answer a transaction without operations from what it has, however old that is. */
+static void send_conditions(struct call *call, struct strongroom_txn *txn)
+{
+    const struct strongroom_options counted = {.flags = STRONGROOM_COUNT_ONLY |
+                                                        (call->flags & STRONGROOM_STALE)};
+    struct operation parts[2];
+    Etcdserverpb__RequestOp *get =
+        operation_get(&parts[0], (struct key_range){.key = txn->conditions[0]->key}, &counted);
+    kv_send(call, operation_if(&parts[1], txn->conditions, txn->condition_count, &get, 1),
+            kv_read_traits(call->flags), on_conditions);
+}
+
+static void send_txn(struct call *call, struct strongroom_txn *txn)
+{
+    if (txn == NULL || txn->out_of_memory) {
+        call_fail_no_memory(call);
+    } else if (txn->error != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "transaction: %s", txn->error);
+    } else if (txn->condition_count > 0 && txn->op_counts[0] + txn->op_counts[1] == 0) {
+        send_conditions(call, txn);
+    } else {
+        struct operation all;
+        operation_if(&all, txn->conditions, txn->condition_count, txn->ops[0], txn->op_counts[0]);
+        all.txn.failure = txn->ops[1];
+        all.txn.n_failure = txn->op_counts[1];
+        kv_send(call, &all.op, txn->writes ? CALL_WRITE : kv_read_traits(call->flags), kv_finish);
+    }
+}
+
+enum strongroom_code strongroom_commit(struct strongroom *client, const struct strongroom_txn *txn,
+                                       const struct strongroom_options *options,
+                                       const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        send_txn(call, (struct strongroom_txn *)(uintptr_t)txn); /* protobuf-c knows no const */
+    }
+    return call_run(client, call, ret);
+}

@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A watch as a stream. Its place is the first revision that no reader has got, and each new request
+ * begins there. A server never splits a revision, so nothing comes twice or is left out.
+ */
+#include "client/lib/api/stream.h"
+
+#include <string.h>
+
+#include "proto/watch.pb-c.h"
+
+static const struct method method_watch = {"/etcdserverpb.Watch/Watch",
+                                           &etcdserverpb__watch_response__descriptor};
+
+struct watch {
+    struct strongroom_stream stream;
+    struct key_range keys;
+    bool wants_previous;
+    int64_t last_revision; /* the last revision that is told; -1: whichever the node has */
+    bool has_retried;      /* with a new token, since a node last took it */
+};
+
+static void request_events(struct strongroom_stream *stream, struct call *rpc)
+{
+    struct watch *watch = (struct watch *)stream;
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    create.key = watch->keys.key;
+    create.range_end = watch->keys.end;
+    create.start_revision = watch->last_revision + 1;
+    create.prev_kv = watch->wants_previous;
+    create.progress_notify = true; /* or a quiet watch would fall behind the compactions */
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    call_send(rpc, &method_watch, CALL_READ | CALL_STREAM | CALL_LONG, &request.base,
+              stream_on_end);
+}
+
+static void advance_to(struct watch *watch, int64_t revision)
+{
+    if (revision > watch->last_revision && revision < INT64_MAX) {
+        watch->last_revision = revision;
+    }
+}
+
+static bool has_cancel_reason(const Etcdserverpb__WatchResponse *response, enum sr_api_error error)
+{
+    return strstr(response->cancel_reason, sr_api_error_text(error)) != NULL;
+}
+
+static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *response)
+{
+    struct strongroom_stream *stream = &watch->stream;
+    bool has_old_token = has_cancel_reason(response, SR_API_INVALID_TOKEN) ||
+                         has_cancel_reason(response, SR_API_AUTH_REVISION_OLD);
+    enum strongroom_code code = has_cancel_reason(response, SR_API_PERMISSION_DENIED)
+                                    ? STRONGROOM_DENIED
+                                : has_old_token || has_cancel_reason(response, SR_API_USER_EMPTY)
+                                    ? STRONGROOM_UNAUTHENTICATED
+                                    : STRONGROOM_REJECTED;
+    /* etcd 3.4 says "permission denied" of an old token, too. */
+    bool may_need_token = has_old_token || (code != STRONGROOM_REJECTED && !watch->has_retried);
+    if (response->compact_revision != 0) {
+        stream->end_revision = response->compact_revision;
+        stream_end(stream, STRONGROOM_COMPACTED,
+                   "a compaction has removed events that the watch had not got");
+    } else if (may_need_token && login_refresh(stream->client, stream->login)) {
+        watch->has_retried = true;
+        stream_restart(stream);
+    } else {
+        stream_end(stream, code, response->cancel_reason);
+    }
+}
+
+static bool deliver_events(struct watch *watch, struct call *reader,
+                           const Etcdserverpb__WatchResponse *response)
+{
+    struct strongroom_event *events =
+        call_alloc(reader, &reader->arena, response->n_events * sizeof(*events));
+    if (events == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < response->n_events; i++) {
+        const Mvccpb__Event *event = response->events[i];
+        events[i] = (struct strongroom_event){event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE,
+                                              kv_record(event->kv), kv_record(event->prev_kv)};
+        advance_to(watch, events[i].record.mod_revision);
+    }
+    reader->result.events = events;
+    reader->result.event_count = response->n_events;
+    reader->result.revision = watch->last_revision;
+    watch->stream.idle_rpcs = 0;
+    call_finish(reader);
+    return true;
+}
+
+static bool on_watch_response(struct strongroom_stream *stream, struct call *reader,
+                              struct sr_bytes packed)
+{
+    struct watch *watch = (struct watch *)stream;
+    if (!call_unpack(reader, method_watch.response, packed)) {
+        return false;
+    }
+    const Etcdserverpb__WatchResponse *response = reader->response;
+    if (response->canceled || response->compact_revision != 0) {
+        handle_cancel(watch, response);
+        return true;
+    }
+    if (response->n_events > 0) {
+        return deliver_events(watch, reader, response);
+    }
+    watch->has_retried = false;
+    if (!response->created || watch->last_revision < 0) {
+        advance_to(watch, kv_revision(reader, response->header));
+    }
+    if (reader->is_opening) {
+        reader->result.revision = watch->last_revision;
+        call_finish(reader);
+    }
+    return true;
+}
+
+static bool watch_should_resume(struct strongroom_stream *stream, const struct call *rpc)
+{
+    (void)stream;
+    return call_is_ok(rpc) || rpc->is_broken;
+}
+
+struct strongroom_stream *watch_new(struct call *call, struct strongroom_bytes key,
+                                    const struct strongroom_options *options)
+{
+    static const struct stream_kind kind = {sizeof(struct watch), request_events, on_watch_response,
+                                            watch_should_resume};
+    struct watch *watch = stream_new(call, &kind);
+    if (watch == NULL || !kv_keys(call, &watch->stream.arena, key, options, &watch->keys)) {
+        stream_free((struct strongroom_stream *)watch);
+        return NULL;
+    }
+    watch->wants_previous = (options->flags & STRONGROOM_PREVIOUS) != 0;
+    watch->last_revision = options->revision - 1;
+    return &watch->stream;
+}
+
+struct strongroom_stream *watch_after(struct call *call, struct strongroom_bytes key,
+                                      uint32_t flags, int64_t revision)
+{
+    return watch_new(call, key,
+                     &(struct strongroom_options){.flags = flags,
+                                                  .revision = revision + (revision < INT64_MAX)});
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The address of an endpoint. It needs no mutex.
+ */
+#ifndef SR_CLIENT_LIB_NET_ADDRESS_H
+#define SR_CLIENT_LIB_NET_ADDRESS_H
+
+#include "client/lib/call.h"
+
+struct address {
+    char url[CALL_URL_BYTES]; /* always with scheme and port */
+    char host[256];           /* without brackets */
+    char port[6];
+    bool is_plain; /* http:// */
+};
+
+/* Read the @size bytes of "[https://]host[:port][/]". False: they are something else. */
+bool address_parse(const char *text, size_t size, struct address *ret);
+
+#endif

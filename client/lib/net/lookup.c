@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The thread and the endpoint have a reference each. The thread does not use OpenSSL, which may be
+ * gone when the process ends.
+ */
+#include "client/lib/net/lookup.h"
+
+#include <errno.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/thread.h"
+#include "client/lib/loop.h"
+
+void lookup_release(struct lookup *lookup)
+{
+    if (atomic_fetch_sub(&lookup->references, 1) > 1) {
+        return;
+    }
+    if (lookup->found != NULL) {
+        freeaddrinfo(lookup->found);
+    }
+    pem_files_close(&lookup->files);
+    close(lookup->fd);
+    sr_free(lookup);
+}
+
+static void *run_lookup(void *arg)
+{
+    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
+    struct lookup *lookup = arg;
+    lookup->error = getaddrinfo(lookup->address.host, lookup->address.port, &hints, &lookup->found);
+    if (!lookup->address.is_plain) {
+        (void)pem_files_read(&lookup->paths, &lookup->files, &lookup->files_err);
+    }
+    atomic_store(&lookup->is_done, true);
+    (void)eventfd_write(lookup->fd, 1);
+    lookup_release(lookup);
+    return NULL;
+}
+
+struct lookup *lookup_start(const struct address *address, const struct pem_paths *paths)
+{
+    struct lookup *lookup = sr_try_zalloc(sizeof(*lookup));
+    if (lookup == NULL) {
+        errno = ENOMEM;
+        return NULL;
+    }
+    lookup->references = 2;
+    lookup->address = *address;
+    lookup->paths = *paths;
+    lookup->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (lookup->fd < 0) {
+        sr_free(lookup);
+        return NULL;
+    }
+    pthread_t thread;
+    int error = sr_thread_start(&thread, run_lookup, lookup);
+    if (error != 0) {
+        lookup->references = 1;
+        lookup_release(lookup);
+        errno = error;
+        return NULL;
+    }
+    pthread_detach(thread);
+    return lookup;
+}

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads the bundles that a configuration names.
+ */
+#include "node/admin/port_tls.h"
+
+struct sr_tls_files sr_tls_files_of(const struct sr_config_tls *tls)
+{
+    return (struct sr_tls_files){.certificate = tls->certificate,
+                                 .private_key = tls->private_key,
+                                 .ca = tls->ca,
+                                 .crl = tls->crl,
+                                 .crl_warns = tls->crl_warns,
+                                 .client_certificate_optional = tls->client_certificate_optional};
+}
+
+struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_port port)
+{
+    const struct sr_config_tls *ports[SR_PORT_COUNT] = {&config->client.tls, &config->peer.tls,
+                                                        config->admin.tls};
+    struct sr_tls_files files = sr_tls_files_of(ports[port]);
+    if (port == SR_PORT_PEER) {
+        files.member = config->name;
+    } else if (port == SR_PORT_CLIENT) {
+        files.client_urls = sr_config_self(config)->client_urls;
+        files.client_url_count = sr_config_self(config)->client_urls_count;
+    }
+    return files;
+}
+
+int sr_port_tls_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
+                     struct sr_err *err)
+{
+    enum sr_port end = config->admin.tls != NULL ? SR_PORT_COUNT : SR_PORT_ADMIN;
+    ret[SR_PORT_CLIENT] = ret[SR_PORT_PEER] = ret[SR_PORT_ADMIN] = NULL;
+    for (enum sr_port i = 0; i < end; i++) {
+        struct sr_tls_files files = sr_port_tls_files(config, i);
+        if (sr_tls_bundle_load(&files, &ret[i], err) != SR_OK) {
+            sr_port_tls_unload(ret);
+            return sr_err_prefix(err, "%s port", sr_port_name(i));
+        }
+    }
+    return SR_OK;
+}
+
+void sr_port_tls_unload(struct sr_tls_bundle *bundles[SR_PORT_COUNT])
+{
+    for (size_t i = 0; i < SR_PORT_COUNT; i++) {
+        sr_tls_bundle_free(bundles[i]);
+        bundles[i] = NULL;
+    }
+}

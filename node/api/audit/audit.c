@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides which calls need a note, and proposes it. Consensus batches notes as it does writes.
+ */
+#include "node/api/audit/audit.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "node/api/auth/auth.h"
+#include "proto/command.h"
+#include "proto/validate.h"
+#include "storage/audit/key_list.h"
+
+void api_audit_init(struct sr_api *api)
+{
+    api->audit = sr_zalloc(sizeof(*api->audit));
+}
+
+void api_audit_close(struct sr_api *api)
+{
+    sr_audit_state_free(api->audit->state);
+    sr_audit_description_close(&api->audit->description);
+    sr_free(api->audit);
+}
+
+const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api)
+{
+    struct api_audit *audit = api->audit;
+    if (audit->state == NULL || audit->state->epoch != sr_store_audit_epoch(api->env->store)) {
+        sr_audit_state_free(audit->state);
+        audit->state = sr_store_audit(api->env->store);
+    }
+    return audit->state;
+}
+
+bool api_audit_is_on(struct sr_api *api)
+{
+    return api_audit_state(api)->policy->enabled;
+}
+
+/* ---- Notes ---- */
+
+/* "/etcdserverpb.Auth/UserAdd" becomes "auth.user_add". Where a command does the same under another
+ * name, it gets that. */
+static void name_operation(const char *path, struct sr_buf *out)
+{
+    static const char *const aliases[][2] = {{"Watch/Watch", "watch"},
+                                             {"KV/Compact", "compaction"},
+                                             {"Auth/Authenticate", "auth.login"},
+                                             {"Auth/AuthEnable", "auth.enable"},
+                                             {"Auth/AuthDisable", "auth.disable"},
+                                             {"Auth/UserChangePassword", "auth.user_password"},
+                                             {"Auth/UserGrantRole", "auth.user_grant"},
+                                             {"Auth/UserRevokeRole", "auth.user_revoke"},
+                                             {"Auth/RoleGrantPermission", "auth.role_grant"},
+                                             {"Auth/RoleRevokePermission", "auth.role_revoke"},
+                                             {"Cluster/UserUnlock", "auth.unlock"},
+                                             {"Cluster/BackupRemoveTarget", "offsite.forget"},
+                                             {"Cluster/MemberAdd", "cluster.add"},
+                                             {"Cluster/MemberRemove", "cluster.remove"},
+                                             {"Cluster/MemberUpdate", "cluster.update"},
+                                             {"Cluster/MemberPromote", "cluster.promote"},
+                                             {"Lease/LeaseGrant", "lease.grant"},
+                                             {"Lease/LeaseRevoke", "lease.revoke"}};
+    const char *name = strrchr(path, '.') + 1;
+    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++) {
+        name = strcmp(name, aliases[i][0]) == 0 ? aliases[i][1] : name;
+    }
+    for (name += strncmp(name, "KV/", 3) == 0 ? 3 : 0; *name != 0; name++) {
+        int letter = isupper(*name) ? *name - 'A' + 'a' : *name;
+        sr_buf_append_u8(out, letter == '/' ? '.' : (uint8_t)letter);
+        sr_buf_append(out, "_", islower(name[0]) && isupper(name[1]));
+    }
+}
+
+static bool reads_all_keys(const ProtobufCMessage *message)
+{
+    return message->descriptor == &etcdserverpb__snapshot_request__descriptor ||
+           message->descriptor == &etcdserverpb__hash_kvrequest__descriptor ||
+           message->descriptor == &etcdserverpb__hash_request__descriptor;
+}
+
+/* Any key may be among those of a lease. */
+static bool lists_lease_keys(const ProtobufCMessage *message)
+{
+    return message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor &&
+           ((const Etcdserverpb__LeaseTimeToLiveRequest *)message)->keys;
+}
+
+const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
+                               const ProtobufCMessage *message)
+{
+    struct sr_audit_description *description = &api->audit->description;
+    Strongroom__Caller caller;
+    sr_audit_description_clear(description);
+    name_operation(call->path, &description->operation);
+    if (message != NULL && message->descriptor == &etcdserverpb__authenticate_request__descriptor) {
+        /* Who does not exist may be a password in the wrong field. */
+        const Strongroom__User *user =
+            sr_access_user(api->access, ((const Etcdserverpb__AuthenticateRequest *)message)->name);
+        return user != NULL ? user->name : "";
+    }
+    if (message != NULL && (reads_all_keys(message) || lists_lease_keys(message))) {
+        sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_READ, (struct sr_bytes){0});
+    }
+    if (message != NULL) {
+        sr_audit_describe(description, message);
+    }
+    (void)api_identify(api, call, &caller);
+    return caller.user;
+}
+
+enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
+                                    const char *user, const char *outcome,
+                                    const struct api_pending *pending)
+{
+    struct sr_audit_description *description = &api->audit->description;
+    Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    sr_audit_detail(description, "node", "%llx", (unsigned long long)api->env->member_id);
+    sr_buf_append_u8(&description->operation, 0);
+    event.operation = (char *)description->operation.data;
+    event.user = api_unconst(user);
+    event.outcome = api_unconst(outcome);
+    event.detail = (ProtobufCBinaryData){description->detail.size, description->detail.data};
+    event.keys = (ProtobufCBinaryData){description->keys.size, description->keys.data};
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
+    change.event = &event;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
+    command.audit = &change;
+    command.origin = pending != NULL ? api->origin : api->async_origin;
+    command.sequence = pending != NULL ? pending->sequence : ++api->async_sequence;
+    command.actor = api_unconst(call->actor);
+    command.client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
+    command.wall_ms = sr_clock_wall_ms();
+
+    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    proposal->origin = command.origin;
+    proposal->sequence = command.sequence;
+    enum sr_api_error error = sr_command_pack(&command, &proposal->command);
+    if (error == SR_API_NONE && sr_consensus_propose(api->env->consensus, proposal)) {
+        return SR_API_NONE;
+    }
+    sr_proposal_free(proposal);
+    return error != SR_API_NONE ? error : SR_API_TOO_MANY_REQUESTS;
+}
+
+enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
+                                  api_resume_fn resume)
+{
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_AUDIT);
+    if (pending == NULL) {
+        return SR_API_TOO_MANY_REQUESTS;
+    }
+    pending->resume = resume;
+    pending->tag = 1;
+    enum sr_api_error error = api_audit_propose(api, call, user, "admitted", pending);
+    if (error != SR_API_NONE) {
+        api_pending_drop(api, pending);
+    }
+    return error;
+}
+
+/* ---- Which calls ---- */
+
+static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes keys)
+{
+    for (size_t i = 0; i < policy->n_read_prefixes; i++) {
+        if (sr_audit_keys_match(keys, sr_bytes_of(policy->read_prefixes[i]), true)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether an audited key is read or compared in @keys. This node's own prefixes count even before
+ * the policy has them. */
+static bool covers(struct sr_api *api, const struct sr_buf *keys)
+{
+    const Strongroom__V1__AuditPolicy *policy = api_audit_state(api)->policy;
+    struct sr_reader reader = sr_reader_of(keys->data, keys->size);
+    struct sr_audit_key key;
+    for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
+        struct sr_bytes one = {keys->data + at, reader.offset - at};
+        if ((key.use == SR_AUDIT_READ || key.use == SR_AUDIT_COMPARE) &&
+            (touches(policy, one) || touches(&api->env->audit, one))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval)
+{
+    struct sr_buf *keys = &api->audit->description.keys;
+
+    sr_buf_clear(keys);
+    sr_audit_keys_add(keys, SR_AUDIT_READ, interval->begin, interval->end);
+    return covers(api, keys);
+}
+
+/* Whether this node evaluates @txn outside the log. It also does that to weigh a write with ranges,
+ * and the result depends on the compares. */
+static bool is_evaluated_locally(const Etcdserverpb__TxnRequest *txn)
+{
+    return (sr_txn_is_read_only(txn) || sr_txn_has_intervals(txn)) &&
+           sr_validate_txn(txn) == SR_API_NONE;
+}
+
+static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
+{
+    struct sr_buf *keys = &api->audit->description.keys;
+    sr_buf_clear(keys);
+    if (message->descriptor == &etcdserverpb__range_request__descriptor ||
+        (message->descriptor == &etcdserverpb__txn_request__descriptor &&
+         is_evaluated_locally((const Etcdserverpb__TxnRequest *)message))) {
+        (void)sr_audit_keys_of(keys, message);
+    } else if (lists_lease_keys(message)) {
+        sr_audit_keys_add_prefix(keys, SR_AUDIT_READ, (struct sr_bytes){0});
+    }
+    return keys->size > 0 && covers(api, keys);
+}
+
+/* Whether @message returns anything of an audited key. A write can, by its compares or prev_kv. */
+static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *message)
+{
+    if (reads_all_keys(message) || is_audited_read(api, message)) {
+        return true;
+    }
+    struct sr_buf *keys = &api->audit->description.keys;
+    sr_buf_clear(keys);
+    return sr_audit_keys_of(keys, message) && covers(api, keys);
+}
+
+/* This node has applied a command that is younger than the call. So it has caught up, too. */
+static void on_recorded(struct sr_api *api, struct sr_call *call, uint64_t tag,
+                        struct sr_result *result)
+{
+    (void)tag;
+    if (result->error != SR_API_NONE) {
+        sr_call_fail_api(call, result->error);
+        return;
+    }
+    call->is_recorded = true;
+    api->is_caught_up = true;
+    api_call_retry(api, call, 0);
+    api->is_caught_up = false;
+}
+
+bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                      unsigned flags)
+{
+    bool is_flagged = (flags & (AUDITED | AUDITED_ASYNC)) != 0;
+    bool is_on = api_audit_is_on(api);
+    /* It has not begun, or this node has not applied that again since its start. */
+    if (!is_on && api->env->audit.n_read_prefixes > 0 && observes_audited_keys(api, message)) {
+        sr_call_fail(call, SR_GRPC_UNAVAILABLE,
+                     "strongroom: this read must be recorded, and the audit has not begun: try "
+                     "again, and see that all members run at feature level 7");
+        return false;
+    }
+    if (call->is_recorded || !is_on || (!is_flagged && !is_audited_read(api, message))) {
+        return true;
+    }
+    const char *user = api_audit_describe(api, call, message);
+    if ((flags & AUDITED_ASYNC) != 0) {
+        call->is_recorded = api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
+        return true;
+    }
+    /* The reserve of a full disk is for those who make room. */
+    enum sr_api_error error =
+        (is_flagged ? api_audit_has_space(api, call) : api_audit_charge_read(api, call))
+            ? api_audit_await(api, call, user, on_recorded)
+            : SR_API_NO_SPACE;
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+    }
+    return false;
+}

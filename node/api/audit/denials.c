@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Records calls that fail before they reach the log. Whoever has a certificate can be refused as
+ * often as he likes, and must not fill the disks with it, nor push out the refusals of others. So
+ * each common name has budgets, one for each kind of refusal. What goes beyond it is counted, and
+ * the count is an entry.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "base/secret.h"
+#include "node/api/audit/audit.h"
+#include "node/api/auth/auth.h"
+#include "proto/message.h"
+#include "storage/audit/key_list.h"
+
+#define BUDGET    200
+#define REFILL    2 /* each REFILL_NS */
+#define REFILL_NS UINT64_C(10000000000)
+
+/* Of its keys, and of its detail. */
+#define DENIAL_BYTES_MAX 1024
+
+static struct api_audit_budget *budget_of(struct api_audit *audit, const char *actor,
+                                          const char *kind)
+{
+    struct api_audit_budget *unused = NULL;
+    for (size_t i = 0; i < API_AUDIT_BUDGETS - 1; i++) {
+        struct api_audit_budget *budget = &audit->budgets[i];
+        if (budget->kind != NULL && strcmp(budget->kind, kind) == 0 &&
+            strcmp(budget->actor, actor) == 0) {
+            return budget;
+        }
+        unused = unused == NULL && budget->spent == 0 && budget->suppressed == 0 ? budget : unused;
+    }
+    if (unused == NULL) {
+        return &audit->budgets[API_AUDIT_BUDGETS - 1];
+    }
+    (void)snprintf(unused->actor, sizeof(unused->actor), "%s", actor);
+    unused->kind = kind;
+    return unused;
+}
+
+/* Harmless errors must not use up the entries for guessed passwords and forbidden keys. */
+static const char *kind_of(const char *outcome)
+{
+    static const enum sr_api_error separate[] = {SR_API_AUTHENTICATION_FAILED,
+                                                 SR_API_PERMISSION_DENIED, SR_API_NOT_ADMINISTRATOR,
+                                                 SR_API_EXPORT_DENIED};
+    for (size_t i = 0; i < sizeof(separate) / sizeof(separate[0]); i++) {
+        if (strcmp(outcome, sr_audit_outcome(separate[i])) == 0) {
+            return sr_audit_outcome(separate[i]);
+        }
+    }
+    return "REFUSED";
+}
+
+/* The identity in the certificate of @call, or else its user. */
+static const char *client_name(struct sr_api *api, const struct sr_call *call)
+{
+    Strongroom__Caller caller;
+    return call->actor[0] == 0 && api_identify(api, call, &caller) == SR_API_NONE ? caller.user
+                                                                                  : call->actor;
+}
+
+/* Charge the entry of @call to its client's allowance. False: that is used up. */
+static bool charge_entry(struct sr_api *api, const struct sr_call *call, const char *kind)
+{
+    struct api_audit_budget *budget = budget_of(api->audit, client_name(api, call), kind);
+    size_t cost = 1 + call->message.size / DENIAL_BYTES_MAX;
+    if (budget->spent + cost > BUDGET) {
+        return false;
+    }
+    budget->spent += (unsigned)cost;
+    return true;
+}
+
+bool api_audit_has_space(struct sr_api *api, const struct sr_call *call)
+{
+    return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_listed_admin(api, call) ||
+           (api->env->administrator_count == 0 && api_permits_root(api, call) == SR_API_NONE) ||
+           charge_entry(api, call, "room");
+}
+
+bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call)
+{
+    if (!api_accepts_puts(api)) {
+        return false;
+    }
+    if (!sr_store_audit_is_over_budget(api->env->store) || charge_entry(api, call, "read")) {
+        return true;
+    }
+    unsigned not_logged = 0;
+    if (sr_log_rate_allows(&api->denials, &not_logged)) {
+        sr_log(SR_LOG_WARN, "audit", "read rejected: the audit log exceeds audit.budget_bytes",
+               "actor=\"%s\" not_logged=%u", client_name(api, call), not_logged);
+    }
+    return false;
+}
+
+static bool can_record(const struct sr_api *api)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    return info.leader != 0 && api_accepts_puts(api);
+}
+
+void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
+                        const char *outcome)
+{
+    struct sr_audit_description *description = &api->audit->description;
+    struct api_audit_budget *budget = budget_of(api->audit, call->actor, kind_of(outcome));
+    if (description->detail.size > DENIAL_BYTES_MAX) {
+        description->detail.size = DENIAL_BYTES_MAX;
+    }
+    if (sr_audit_keys_truncate(&description->keys, DENIAL_BYTES_MAX)) {
+        sr_audit_detail(description, "more_keys", "1");
+    }
+    if (budget->spent < BUDGET && can_record(api) &&
+        api_audit_propose(api, call, user, outcome, NULL) == SR_API_NONE) {
+        budget->spent++;
+    } else {
+        budget->suppressed++;
+    }
+}
+
+static void wipe_password(ProtobufCMessage *message)
+{
+    const ProtobufCFieldDescriptor *field =
+        message == NULL
+            ? NULL
+            : protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "password");
+    if (field != NULL) {
+        char *password = *(char **)((char *)message + field->offset);
+        sr_secret_wipe(password, strlen(password));
+    }
+}
+
+void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
+                       const char *text)
+{
+    struct sr_api *api = arg;
+    enum sr_api_error error = sr_api_error_of_text(text);
+    /* "Not now" is no refusal, and a node that says so can hardly record it. */
+    if (!api_audit_is_on(api) || code == SR_GRPC_UNAVAILABLE || code == SR_GRPC_DEADLINE_EXCEEDED ||
+        error == SR_API_TOO_MANY_REQUESTS) {
+        return;
+    }
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    ProtobufCMessage *message = sr_message_unpack(api_method_of(call->path)->request, &arena,
+                                                  call->message.data, call->message.size, NULL);
+    const char *user = api_audit_describe(api, call, message);
+    if (error == SR_API_NONE) {
+        sr_audit_detail(&api->audit->description, "reason", "%.200s", text);
+    }
+    api_audit_rejected(api, call, user, error == SR_API_NONE ? "REFUSED" : sr_audit_outcome(error));
+    wipe_password(message);
+    sr_arena_close(&arena);
+}
+
+static bool record_suppressed(struct sr_api *api, const struct api_audit_budget *budget)
+{
+    static const char operation[] = "audit.left_out";
+    struct sr_audit_description *description = &api->audit->description;
+    sr_audit_description_clear(description);
+    sr_buf_append(&description->operation, operation, strlen(operation));
+    sr_audit_detail(description, "refusals", "%" PRIu64, budget->suppressed);
+    return api_audit_propose(api, &(struct sr_call){.actor = budget->actor}, "",
+                             budget->kind != NULL ? budget->kind : "REFUSED", NULL) == SR_API_NONE;
+}
+
+void api_audit_tick(struct sr_api *api, uint64_t now_ns)
+{
+    struct api_audit *audit = api->audit;
+    if (now_ns - audit->refilled_ns < REFILL_NS) {
+        return;
+    }
+    audit->refilled_ns = now_ns;
+    for (size_t i = 0; i < API_AUDIT_BUDGETS; i++) {
+        struct api_audit_budget *budget = &audit->budgets[i];
+        budget->spent -= budget->spent < REFILL ? budget->spent : REFILL;
+        if (budget->suppressed > 0 && can_record(api) && record_suppressed(api, budget)) {
+            budget->suppressed = 0;
+        }
+    }
+}

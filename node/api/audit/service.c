@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom.v1.Audit. A node only hands out blocks: the client searches them, and checks the
+ * chain.
+ */
+#include "base/clock.h"
+#include "node/api/audit/audit.h"
+#include "node/api/auth/auth.h"
+#include "proto/level.h"
+#include "storage/encryption/aead.h"
+#include "storage/mvcc/audit/audit_table.h"
+
+static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
+                          const struct sr_err *err, const ProtobufCMessage *response)
+{
+    if (status == SR_OK) {
+        api_reply(api, call, sr_store_revision(api->env->store), response);
+    } else if (status == SR_NOT_FOUND) {
+        sr_call_fail_api(call, SR_API_MEMBERSHIP_UNKNOWN); /* after which commands ask again */
+    } else {
+        sr_call_fail(
+            call, status == SR_REJECTED || status == SR_LIMIT ? SR_GRPC_ABORTED : SR_GRPC_DATA_LOSS,
+            err->text);
+    }
+}
+
+void api_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__V1__AuditStatusResponse response = STRONGROOM__V1__AUDIT_STATUS_RESPONSE__INIT;
+    struct sr_buf checkpoint = {0};
+    struct sr_err err = {0};
+    (void)message;
+    if (!api_is_caught_up(api, call)) {
+        return;
+    }
+    response.policy = api_audit_state(api)->policy;
+    response.configured = api_unconst(&api->env->audit);
+    int status = sr_audit_sign_checkpoint(api->env->store, sr_clock_wall_ms(), &checkpoint, &err);
+    response.checkpoint = (ProtobufCBinaryData){checkpoint.size, checkpoint.data};
+    reply_or_fail(api, call, status, &err, &response.base);
+    sr_buf_close(&checkpoint);
+}
+
+void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__V1__AuditReadResponse response = STRONGROOM__V1__AUDIT_READ_RESPONSE__INIT;
+    uint64_t after = ((const Strongroom__V1__AuditReadRequest *)message)->after;
+    struct sr_store *store = api->env->store;
+    struct sr_view *view = NULL;
+    struct sr_buf blocks = {0};
+    struct sr_err err = {0};
+    int status = sr_view_open(store, &view, &err);
+    if (status == SR_OK) {
+        status =
+            sr_audit_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
+    }
+    sr_view_close(view);
+    if (status == SR_OK && !sr_call_reserve(call, blocks.size)) {
+        status = sr_err_set(&err, SR_LIMIT, "too many answers wait for their clients");
+    }
+    response.blocks = (ProtobufCBinaryData){blocks.size, blocks.data};
+    reply_or_fail(api, call, status, &err, &response.base);
+    sr_buf_wipe(&blocks);
+}
+
+void api_audit_apply_policy(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    (void)message;
+    if (!api_has_feature_level(api, SR_FEATURE_LEVEL_AUDIT)) {
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
+                     "strongroom: there is no audit log while a member runs a version that does "
+                     "not know it, or has not been seen yet: upgrade and start all of them");
+        return;
+    }
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
+    change.replace = api_unconst(&api->env->audit);
+    uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    change.random = (ProtobufCBinaryData){sizeof(random), random};
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
+    command.audit = &change;
+    (void)api_propose(api, call, &command, API_PENDING_WRITE);
+}

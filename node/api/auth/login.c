@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Authenticate: a password becomes a token.
+ *
+ *   a password that was right before ──────────────┐
+ *   any other ──► a thread checks it ──► right ────┴──► a session, through the log ──► its token
+ *                                   └──► wrong ──► refused, and counted
+ *
+ * Some clients log in once a second, as Patroni does while it lacks a permission. So each loop
+ * remembers the last good login of a user: a keyed hash of the password, and the number from which
+ * it made the token. As long as that session is young, the client gets the same token again, which
+ * costs neither a hash nor an entry of the log.
+ *
+ * Every password that is compared counts toward the lockout (decision 0077). One that misses the
+ * cache counts at once and evicts the entry, because its client need not wait for the hash. A
+ * repeated wrong password is no new guess, and does neither: the clients of a service keep sending
+ * the old password after it was changed.
+ *
+ * Whoever is refused learns nothing of the reason: not by the text, and not by the time, since a
+ * password is hashed also for a user who does not exist, has none, or is locked out.
+ */
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/checked_clock.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/secret.h"
+#include "node/api/audit/audit.h"
+#include "node/api/auth/auth.h"
+#include "node/api/core/internal.h"
+#include "node/cluster/join_token.h"
+#include "storage/encryption/aead.h"
+
+#define KEY_BYTES 32
+/* In place of a user's `since`: the hash only takes time, and its failure is not counted. */
+#define NO_USER UINT64_MAX
+
+struct cached_login {
+    char user[SR_USER_NAME_BYTES_MAX + 1]; /* "": unused */
+    uint64_t since;                        /* of the user, when the password was right */
+    uint8_t password[KEY_BYTES];           /* its keyed hash */
+    uint64_t number;                       /* of the newest token; 0: there is none yet */
+};
+
+/* A token that was hashed lately. SHA-256 takes 2 us here, and each call needs it two or three
+ * times. */
+struct cached_token {
+    char token[SR_TOKEN_TEXT_BYTES];
+    uint8_t hash[SR_TOKEN_HASH_BYTES];
+};
+#define TOKEN_CACHE_SIZE 256 /* by the first two digits of a token */
+
+struct api_logins {
+    uint8_t token_secret[SR_TOKEN_SECRET_BYTES]; /* a token is made of this and a number */
+    uint8_t password_key[KEY_BYTES];
+    uint64_t last_number;
+    size_t next;                                /* the place that is used next */
+    char uncounted[SR_USER_NAME_BYTES_MAX + 1]; /* a user whose failure is not proposed yet */
+    struct cached_login cached_login[SR_LOGIN_CACHE_MAX];
+    struct cached_token cached_token[TOKEN_CACHE_SIZE];
+};
+
+void api_login_init(struct sr_api *api)
+{
+    api->logins = sr_secret_alloc(sizeof(*api->logins));
+    sr_random_bytes(api->logins->token_secret, SR_TOKEN_SECRET_BYTES);
+    sr_random_bytes(api->logins->password_key, KEY_BYTES);
+}
+
+void api_login_close(struct sr_api *api)
+{
+    sr_secret_free(api->logins, sizeof(*api->logins));
+}
+
+/* ---- What is remembered ---- */
+
+static void hash_with_key(const struct api_logins *logins, const char *password,
+                          uint8_t ret[KEY_BYTES])
+{
+    unsigned size = 0;
+    sr_check(HMAC(EVP_sha256(), logins->password_key, KEY_BYTES, (const uint8_t *)password,
+                  strlen(password), ret, &size) != NULL &&
+             size == KEY_BYTES);
+}
+
+static struct cached_login *find_cached(struct api_logins *logins, const char *user)
+{
+    for (size_t i = 0; i < SR_LOGIN_CACHE_MAX; i++) {
+        if (strcmp(logins->cached_login[i].user, user) == 0) {
+            return &logins->cached_login[i];
+        }
+    }
+    return NULL;
+}
+
+/* The last good login of @user, if its password has not changed since. */
+static struct cached_login *lookup_cache(struct api_logins *logins, const Strongroom__User *user)
+{
+    struct cached_login *cached = find_cached(logins, user->name);
+    return cached != NULL && cached->since == user->password_revision ? cached : NULL;
+}
+
+static bool matches(const struct api_logins *logins, const struct cached_login *cached,
+                    const char *password)
+{
+    uint8_t hash[KEY_BYTES];
+    hash_with_key(logins, password, hash);
+    return CRYPTO_memcmp(hash, cached->password, sizeof(hash)) == 0;
+}
+
+static void cache_login(struct api_logins *logins, const char *user, uint64_t since,
+                        const char *password)
+{
+    struct cached_login *entry = find_cached(logins, user);
+    if (entry == NULL) {
+        entry = &logins->cached_login[logins->next];
+        logins->next = (logins->next + 1) % SR_LOGIN_CACHE_MAX;
+    }
+    *entry = (struct cached_login){.since = since};
+    (void)snprintf(entry->user, sizeof(entry->user), "%s", user);
+    hash_with_key(logins, password, entry->password);
+}
+
+/* ---- Tokens ---- */
+
+static unsigned digit_of(char digit)
+{
+    return (unsigned)(digit <= '9' ? digit - '0' : digit - 'a' + 10) & 15;
+}
+
+void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_TOKEN_HASH_BYTES])
+{
+    size_t size = strlen(token);
+    if (size != SR_TOKEN_TEXT_BYTES) {
+        sr_token_hash(token, size, ret); /* none of ours */
+        return;
+    }
+    struct cached_token *cached =
+        &api->logins->cached_token[digit_of(token[0]) * 16 + digit_of(token[1])];
+    if (CRYPTO_memcmp(cached->token, token, size) != 0) {
+        memcpy(cached->token, token, size);
+        sr_token_hash(token, size, cached->hash);
+    }
+    memcpy(ret, cached->hash, SR_TOKEN_HASH_BYTES);
+}
+
+static void reply_token(struct sr_api *api, struct sr_call *call, uint64_t number)
+{
+    char token[SR_TOKEN_TEXT_BYTES + 1];
+    sr_token_make(api->logins->token_secret, number, token);
+    Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
+    response.token = token;
+    if (call->is_anonymous) {
+        *call->has_logged_in = true;
+    }
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+    sr_secret_wipe(token, sizeof(token));
+}
+
+static void hash_token(const struct sr_api *api, uint64_t number, uint8_t ret[SR_TOKEN_HASH_BYTES])
+{
+    char token[SR_TOKEN_TEXT_BYTES + 1];
+    sr_token_make(api->logins->token_secret, number, token);
+    sr_token_hash(token, SR_TOKEN_TEXT_BYTES, ret);
+    sr_secret_wipe(token, sizeof(token));
+}
+
+/* Whether token @number still lasts for a good while. */
+static bool is_token_fresh(const struct sr_api *api, uint64_t number)
+{
+    uint8_t hash[SR_TOKEN_HASH_BYTES];
+    uint64_t now_ms = sr_clock_wall_ms();
+    hash_token(api, number, hash);
+    struct sr_user_session *session = sr_access_session(api->access, hash);
+    if (session == NULL || !api_session_is_valid(api, session, now_ms) ||
+        now_ms > session->record->login_ms + api_login_rules(api)->token_max_age_ms / 2) {
+        return false;
+    }
+    session->used_ms = now_ms > session->used_ms ? now_ms : session->used_ms;
+    return true;
+}
+
+static void on_session(struct sr_api *api, struct sr_call *call, uint64_t number,
+                       struct sr_result *result)
+{
+    const Etcdserverpb__AuthenticateRequest *request =
+        (const Etcdserverpb__AuthenticateRequest *)api_unpack_request(api, call);
+    if (result->error != SR_API_NONE || request == NULL) {
+        sr_call_fail_api(call, request == NULL ? SR_API_TOO_MANY_REQUESTS : result->error);
+    } else {
+        struct cached_login *cached = find_cached(api->logins, request->name);
+        if (cached != NULL) {
+            cached->number = number;
+        }
+        sr_secret_wipe(request->password, strlen(request->password));
+        reply_token(api, call, number);
+    }
+    sr_arena_reset(&api->arena);
+}
+
+static void start_session(struct sr_api *api, struct sr_call *call, char *user, uint64_t since)
+{
+    uint8_t hash[SR_TOKEN_HASH_BYTES];
+    uint64_t number = ++api->logins->last_number;
+    Strongroom__Login login = STRONGROOM__LOGIN__INIT;
+    Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    hash_token(api, number, hash);
+    login.user = user;
+    login.password_revision = since;
+    uint64_t wall_ms = sr_clock_wall_ms();
+    login.clock_lead_ms = wall_ms - sr_checked_clock(wall_ms).earliest_ms;
+    login.token_sha256 = (ProtobufCBinaryData){sizeof(hash), hash};
+    change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN;
+    change.login = &login;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
+    command.auth = &change;
+    struct api_pending *pending = api_propose(api, call, &command, API_PENDING_WRITE);
+    if (pending != NULL) {
+        pending->resume = on_session;
+        pending->tag = number;
+    }
+}
+
+/* ---- Passwords ---- */
+
+/* Propose the failure that is not counted yet, if any. False: consensus is busy, and no password
+ * may be compared. */
+static bool flush_failure(struct sr_api *api)
+{
+    char *user = api->logins->uncounted;
+    Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
+    change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
+    change.failed_login = user;
+    if (user[0] != 0 && api_propose_auth_async(api, &change)) {
+        user[0] = 0;
+    }
+    return user[0] == 0;
+}
+
+/* Count the wrong password of @request, unless it is a repeat; then return false. flush_failure
+ * must have succeeded. */
+static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRequest *request,
+                          uint64_t since)
+{
+    const char *user = request->name;
+    if (sr_passwords_is_repeated(api->env->passwords, user, since, request->password)) {
+        return false;
+    }
+    /* A user with a longer name has no password. */
+    if (api_login_rules(api)->max_login_attempts > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
+        memcpy(api->logins->uncounted, user, strlen(user) + 1);
+        (void)flush_failure(api);
+    }
+    return true;
+}
+
+/* NULL: the user does not exist, or is locked out. */
+static const Strongroom__User *unlocked_user(struct sr_api *api, const char *name)
+{
+    return sr_access_is_locked(api->access, name, sr_clock_wall_ms())
+               ? NULL
+               : sr_access_user(api->access, name);
+}
+
+static void deny_login(struct sr_api *api, struct sr_call *call, const char *user)
+{
+    unsigned suppressed = 0;
+    bool exists = sr_access_user(api->access, user) != NULL;
+    if (sr_log_rate_allows(&api->denials, &suppressed)) {
+        /* Who does not exist may be a password in the wrong field. */
+        sr_log(SR_LOG_WARN, "audit", "login refused", "user=\"%s\" actor=\"%s\" not_logged=%u",
+               exists ? user : "", call->actor, suppressed);
+    }
+    sr_call_fail_api(call, SR_API_AUTHENTICATION_FAILED);
+}
+
+/* @since: of the user whose hash was checked, as another password may count by now. */
+static void on_checked(struct sr_api *api, struct sr_call *call, uint64_t since,
+                       struct sr_result *result)
+{
+    const Etcdserverpb__AuthenticateRequest *request =
+        (const Etcdserverpb__AuthenticateRequest *)api_unpack_request(api, call);
+    api_access_refresh(api);
+    if (request == NULL || !flush_failure(api)) {
+        sr_call_fail_api(call, SR_API_LOGINS_BUSY);
+    } else if (since == NO_USER || unlocked_user(api, request->name) == NULL) {
+        deny_login(api, call, request->name);
+    } else if (result->error != SR_API_NONE) {
+        (void)count_failure(api, request, since);
+        deny_login(api, call, request->name);
+    } else {
+        cache_login(api->logins, request->name, since, request->password);
+        start_session(api, call, request->name, since);
+    }
+    if (request != NULL) {
+        sr_secret_wipe(request->password, strlen(request->password));
+    }
+    sr_arena_reset(&api->arena);
+}
+
+void api_authenticate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Etcdserverpb__AuthenticateRequest *request =
+        (const Etcdserverpb__AuthenticateRequest *)message;
+    call->is_secret = true;
+    if (!api_is_caught_up(api, call)) {
+        return;
+    }
+    if (!sr_access_auth_state(api->access)->enabled) {
+        sr_call_fail_api(call, api->env->login_rules.required ? SR_API_AUTH_PENDING
+                                                              : SR_API_AUTH_NOT_ENABLED);
+        return;
+    }
+    if (!flush_failure(api)) {
+        sr_secret_wipe(request->password, strlen(request->password));
+        sr_call_fail_api(call, SR_API_LOGINS_BUSY);
+        return;
+    }
+    const Strongroom__User *user = unlocked_user(api, request->name);
+    struct cached_login *cached = user == NULL ? NULL : lookup_cache(api->logins, user);
+    if (cached != NULL && !matches(api->logins, cached, request->password)) {
+        if (count_failure(api, request, user->password_revision)) {
+            sr_secret_wipe(cached, sizeof(*cached));
+        }
+        user = NULL;
+    }
+    if (user == NULL || cached == NULL) {
+        api_password_submit(api, call, request->name, request->password,
+                            user == NULL ? "" : user->hash,
+                            user == NULL ? NO_USER : user->password_revision, on_checked);
+    } else if (cached->number != 0 && !sr_access_has_failed(api->access, user->name) &&
+               is_token_fresh(api, cached->number)) {
+        if (api_audit_admits(api, call, message, AUDITED)) {
+            reply_token(api, call, cached->number);
+        }
+    } else {
+        start_session(api, call, request->name, user->password_revision);
+    }
+    sr_secret_wipe(request->password, strlen(request->password));
+}

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What a node tells the others of users without being asked: which tokens are in use, so that they
+ * do not end for want of that, and the rules for logins, if it leads.
+ */
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "node/api/audit/audit.h"
+#include "node/api/auth/auth.h"
+#include "node/api/core/internal.h"
+#include "proto/command.h"
+#include "proto/level.h"
+
+#define SECOND_NS UINT64_C(1000000000)
+/* How often uses are told, at most. */
+#define USE_REPORT_MS 60000
+
+bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
+{
+    char no_actor[] = "";
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.origin = api->async_origin; /* nobody has it: there will be no answer */
+    command.sequence = ++api->async_sequence;
+    command.actor = no_actor;
+    command.wall_ms = sr_clock_wall_ms();
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
+    command.auth = change;
+    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    proposal->origin = command.origin;
+    proposal->sequence = command.sequence;
+    if (sr_command_pack(&command, &proposal->command) != SR_API_NONE ||
+        !sr_consensus_propose(api->env->consensus, proposal)) {
+        sr_proposal_free(proposal);
+        return false;
+    }
+    return true;
+}
+
+/* Whether the leader should replicate its rules. With login.required they open the cluster to
+ * clients, so they wait for the audit log if that is configured. */
+static bool should_propose_rules(struct sr_api *api)
+{
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    const Strongroom__LoginPolicy *rules = &api->env->login_rules;
+    if (rules->required && !auth_state->enabled) {
+        return !api->env->audit.enabled || api_audit_is_on(api);
+    }
+    return auth_state->epoch > 0 && !sr_login_rules_equal(auth_state->policy, rules);
+}
+
+static void propose_rules(struct sr_api *api)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    if (info.is_leader && should_propose_rules(api)) {
+        Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
+        change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
+        change.policy = api_unconst(&api->env->login_rules);
+        (void)api_propose_auth_async(api, &change);
+    }
+}
+
+/* How far the date of a last use may be behind in the other nodes. */
+static uint64_t lag_max_ms(const struct sr_api *api)
+{
+    uint64_t quarter_ms = api_login_rules(api)->token_idle_timeout_ms / 4;
+    return quarter_ms < USE_REPORT_MS ? quarter_ms : USE_REPORT_MS;
+}
+
+static void report_uses(struct sr_api *api)
+{
+    size_t count = 0;
+    const struct sr_user_session *sessions = sr_access_sessions(api->access, &count);
+    Strongroom__SessionUse *uses = sr_calloc(count + 1, sizeof(*uses));
+    Strongroom__SessionUse **pointers = sr_calloc(count + 1, sizeof(Strongroom__SessionUse *));
+    Strongroom__SessionUses all = STRONGROOM__SESSION_USES__INIT;
+    all.use = pointers;
+    for (size_t i = 0; i < count; i++) {
+        const struct sr_user_session *session = &sessions[i];
+        if (session->used_ms >= session->record->used_ms + lag_max_ms(api)) {
+            Strongroom__SessionUse *use = &uses[all.n_use];
+            strongroom__session_use__init(use);
+            use->id = session->record->id;
+            use->used_ms = session->used_ms;
+            pointers[all.n_use++] = use;
+        }
+    }
+    if (all.n_use > 0) {
+        Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
+        change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USES;
+        change.uses = &all;
+        (void)api_propose_auth_async(api, &change);
+    }
+    sr_free(uses);
+    sr_free(pointers);
+}
+
+void api_sessions_tick(struct sr_api *api, uint64_t now_ns)
+{
+    if (now_ns < api->rules_checked_ns + SECOND_NS ||
+        !api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
+        return;
+    }
+    api_access_refresh(api);
+    api->rules_checked_ns = now_ns;
+    propose_rules(api);
+    if (now_ns >= api->uses_reported_ns + lag_max_ms(api) * (SECOND_NS / 1000)) {
+        api->uses_reported_ns = now_ns;
+        report_uses(api);
+    }
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom.v1.Cluster's calls about backups. BackupStatus tells which there are, BackupCreate
+ * asks for a full one at once, and BackupRemoveTarget removes a target from the catalogue.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "node/api/cluster/v1.h"
+#include "node/api/core/internal.h"
+#include "storage/state/backup/backups.h"
+
+/* The backup catalogue. NULL: it could not be read, and the call has been answered. */
+static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_call *call)
+{
+    Strongroom__BackupCatalog *catalog = NULL;
+    struct sr_err err = {0};
+    if (sr_store_catalog(api->env->store, &catalog, &err) != SR_OK) {
+        sr_call_fail(call, SR_GRPC_DATA_LOSS, err.text);
+        return NULL;
+    }
+    return catalog;
+}
+
+/* What this node knows of its targets. */
+static void get_view(const struct sr_api *api, struct sr_backup_scheduler_view *view)
+{
+    const struct sr_api_env *env = api->env;
+    *view = (struct sr_backup_scheduler_view){0};
+    if (env->backup_status != NULL) {
+        env->backup_status(env->arg, view);
+    }
+}
+
+static void fill_target(const struct sr_api *api, const Strongroom__BackupCatalog *catalog,
+                        const struct sr_backup_target *from, Strongroom__V1__BackupTarget *target)
+{
+    uint64_t own = api->env->cluster_id;
+    strongroom__v1__backup_target__init(target);
+    target->name = api_unconst(from->name);
+    target->url = api_unconst(from->url);
+    target->region = api_unconst(from->region);
+    target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
+    target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
+    target->prefix_id = sr_backup_prefix_id(catalog, from->name, own);
+    target->prefix_conflict = target->prefix_id != own;
+    struct sr_backup_window window;
+    if (sr_backup_window(catalog, from->name, &window)) {
+        target->restorable_from_ms = window.from_ms;
+        target->restorable_until_ms = window.until_ms;
+    }
+}
+
+void api_backup_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    Strongroom__V1__BackupStatusResponse response = STRONGROOM__V1__BACKUP_STATUS_RESPONSE__INIT;
+    response.catalog = load_catalog(api, call);
+    if (response.catalog == NULL) {
+        return;
+    }
+    char fingerprint[SR_FINGERPRINT_CHARS + 1] = "";
+    if (response.catalog->public_key.len == SR_SIGNING_BYTES) {
+        sr_fingerprint(response.catalog->public_key.data, fingerprint);
+    }
+    response.fingerprint = fingerprint;
+    struct sr_backup_scheduler_view view;
+    get_view(api, &view);
+    sr_check(view.count <= SR_BACKUP_TARGETS_MAX);
+    Strongroom__V1__BackupTarget targets[SR_BACKUP_TARGETS_MAX];
+    Strongroom__V1__BackupTarget *pointers[SR_BACKUP_TARGETS_MAX];
+    for (unsigned i = 0; i < view.count; i++) {
+        fill_target(api, response.catalog, &view.targets[i], &targets[i]);
+        pointers[i] = &targets[i];
+    }
+    response.targets = pointers;
+    response.n_targets = view.count;
+    response.next_ms = view.next_ms;
+    api_reply(api, call, 0, &response.base);
+    strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
+}
+
+void api_backup_create(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    const struct sr_api_env *env = api->env;
+    struct sr_backup_scheduler_view view;
+    get_view(api, &view);
+    if (view.count == 0) {
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
+                     "strongroom: this node makes no backups: its configuration has no offsite "
+                     "section");
+        return;
+    }
+    if (sr_store_catalog_epoch(env->store) == 0) {
+        sr_call_fail_api(call, SR_API_BACKUP_NO_CATALOG);
+        return;
+    }
+    Strongroom__V1__BackupCreateResponse response = STRONGROOM__V1__BACKUP_CREATE_RESPONSE__INIT;
+    response.catalog = load_catalog(api, call);
+    if (response.catalog == NULL) {
+        return;
+    }
+    char *names[SR_BACKUP_TARGETS_MAX];
+    for (unsigned i = 0; i < view.count; i++) {
+        names[i] = api_unconst(view.targets[i].name);
+    }
+    response.targets = names;
+    response.n_targets = view.count;
+    sr_log(SR_LOG_INFO, "audit", "asked for a snapshot", "actor=\"%s\"", call->actor);
+    int64_t revision = sr_store_revision(env->store);
+    env->start_backup(env->arg);
+    api_reply(api, call, revision, &response.base);
+    strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
+}
+
+/* Whether this node has @target in its configuration. Then it would soon add it to the catalogue
+ * again. True: the call has been answered. */
+static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char *target)
+{
+    struct sr_backup_scheduler_view view;
+    get_view(api, &view);
+    for (unsigned i = 0; i < view.count; i++) {
+        if (strcmp(view.targets[i].name, target) == 0) {
+            char text[SR_BACKUP_NAME_BYTES_MAX + 128];
+            snprintf(text, sizeof(text),
+                     "strongroom: target: %s is still in the configuration of this node: remove it "
+                     "from the configuration of all nodes first",
+                     view.targets[i].name);
+            sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+            return true;
+        }
+    }
+    return false;
+}
+
+void api_backup_remove_target(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__BackupRemoveTargetRequest *request =
+        (const Strongroom__V1__BackupRemoveTargetRequest *)message;
+    Strongroom__BackupCatalog *catalog = load_catalog(api, call);
+    if (catalog == NULL) {
+        return;
+    }
+    bool known = sr_backup_chain(catalog, request->target, SR_ARCHIVE_FULL) != NULL ||
+                 sr_backup_chain(catalog, request->target, SR_ARCHIVE_INCREMENTAL) != NULL;
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    if (!known) {
+        sr_call_fail(call, SR_GRPC_NOT_FOUND,
+                     "strongroom: target: the catalogue has no target with this name");
+        return;
+    }
+    if (is_in_use(api, call, request->target)) {
+        return;
+    }
+    Strongroom__BackupRemoveTarget removal = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
+    removal.target = request->target;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET;
+    change.remove_target = &removal;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command.backup = &change;
+    sr_log(SR_LOG_INFO, "audit", "asked to forget a target", "actor=\"%s\" target=%s", call->actor,
+           request->target);
+    (void)api_propose(api, call, &command, API_PENDING_WRITE);
+}

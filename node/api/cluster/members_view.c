@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Who the members are, and how far they are. The first comes from the cluster record, or from the
+ * configuration while there is none. The second is what the leader has told lately.
+ */
+#include "base/check.h"
+#include "node/api/core/internal.h"
+#include "node/cluster/restart_lock.h"
+#include "storage/state/cluster/cluster.h"
+
+/* ---- The record ---- */
+
+static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *from)
+{
+    Strongroom__MemberInfo *membership = sr_alloc(sizeof(*membership));
+    strongroom__member_info__init(membership);
+    membership->id = from->id;
+    membership->name = sr_strdup(from->name);
+    membership->zone = sr_strdup(from->zone);
+    membership->peer_address = sr_strdup(from->peer_url + sizeof("https://") - 1);
+    membership->n_client_urls = from->client_url_count;
+    membership->client_urls = sr_calloc(from->client_url_count, sizeof(char *));
+    for (size_t i = 0; i < from->client_url_count; i++) {
+        membership->client_urls[i] = sr_strdup(from->client_urls[i]);
+    }
+    membership->voter = true;
+    membership->feature_level = 1;
+    return membership;
+}
+
+static void add_initial_members(const struct sr_api_env *env, Strongroom__Membership *membership)
+{
+    sr_check(membership->n_members == 0);
+    membership->members = sr_calloc(env->member_count, sizeof(membership->members[0]));
+    membership->n_members = env->member_count;
+    for (size_t i = 0; i < env->member_count; i++) {
+        membership->members[i] = initial_member(&env->members[i]);
+    }
+}
+
+Strongroom__Membership *api_membership(const struct sr_api *api)
+{
+    Strongroom__Membership *membership = NULL;
+    struct sr_err err = {0};
+    /* It was unpacked when it was applied, so it can be unpacked now. */
+    sr_check(sr_store_membership(api->env->store, &membership, &err) == SR_OK);
+    if (membership->epoch == 0) {
+        add_initial_members(api->env, membership);
+    }
+    return membership;
+}
+
+const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *membership,
+                                                  uint64_t id)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id == id) {
+            return membership->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- Progress ---- */
+
+bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count)
+{
+    const struct sr_api_env *env = api->env;
+    if (env->progress == NULL) {
+        return false;
+    }
+    uint64_t age_ms = 0;
+    *ret_count = env->progress(env->arg, out, &age_ms);
+    return *ret_count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
+}
+
+const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
+                                                   size_t count, uint64_t id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].id == id) {
+            return &list[i];
+        }
+    }
+    return NULL;
+}
+
+bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *membership,
+                      struct sr_zone_member out[SR_MEMBERS_MAX])
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    if (!api_progress(api, progress, &count)) {
+        return false;
+    }
+    sr_restart_lock_health(membership, progress, count, 0, out);
+    return true;
+}
+
+/* A joining member has no role at first, then is a learner, and then a voter. It counts as a
+ * learner from the start, so that it does not stop serving after it has begun. */
+void api_members_view_tick(struct sr_api *api)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    api->is_learner = info.role != SR_ROLE_VOTER;
+}

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom.v1.Keys. A change may wait for a KMS and for the disk, so it has a thread of its own.
+ * Each call answers with the list of keys.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "node/api/cluster/v1.h"
+#include "node/api/core/worker.h"
+
+static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
+{
+    strongroom__v1__key__init(key);
+    key->kind = api_unconst(sr_key_kind_name(from->kind));
+    key->id = from->id;
+    key->fingerprint = api_unconst(from->fingerprint);
+    key->source = api_unconst(from->source);
+    key->state = api_unconst(from->state == NULL ? "active" : from->state);
+    key->created_ms = from->created_ms;
+    key->uses = from->uses;
+    key->due_ms = from->due_ms;
+    key->percent = from->percent;
+    key->blocked_reason = api_unconst(from->blocker == NULL ? "" : from->blocker);
+}
+
+void api_key_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    struct sr_key_list *list = api->env->list_keys(api->env->arg);
+    Strongroom__V1__Key *keys = sr_calloc(list->count, sizeof(*keys));
+    Strongroom__V1__Key *pointers[SR_KEYS_LISTED_MAX];
+    for (size_t i = 0; i < list->count; i++) {
+        describe(&list->keys[i], &keys[i]);
+        pointers[i] = &keys[i];
+    }
+    Strongroom__V1__KeyListResponse response = STRONGROOM__V1__KEY_LIST_RESPONSE__INIT;
+    response.node = api_unconst(list->node);
+    response.keys = pointers;
+    response.n_keys = list->count;
+    api_reply(api, call, 0, &response.base);
+    sr_free(keys);
+    sr_free(list);
+}
+
+struct rotation {
+    struct api_worker worker;
+    const struct sr_api_env *env;
+    enum sr_key_kind kind;
+    char *actor;
+    int status;
+    struct sr_err err;
+};
+
+static void run_rotation(struct api_worker *worker)
+{
+    struct rotation *rotation = sr_container(worker, struct rotation, worker);
+    rotation->status = rotation->env->rotate_key(rotation->env->arg, rotation->kind,
+                                                 rotation->actor, &rotation->err);
+}
+
+static void poll_rotation(struct sr_api *api, struct api_stream *stream)
+{
+    struct rotation *rotation = sr_container(stream, struct rotation, worker.stream);
+    struct sr_call *call = stream->call;
+    if (!atomic_load(&rotation->worker.exited)) {
+        return;
+    }
+    api_stream_cancel(api, stream);
+    if (rotation->status == SR_OK) {
+        api_key_list(api, call, NULL);
+        return;
+    }
+    sr_err_prefix(&rotation->err, "strongroom");
+    sr_call_fail(call,
+                 rotation->status == SR_AGAIN ? SR_GRPC_UNAVAILABLE : SR_GRPC_FAILED_PRECONDITION,
+                 rotation->err.text);
+}
+
+static void cancel_rotation(struct sr_api *api, struct api_stream *stream)
+{
+    (void)api;
+    atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
+}
+
+static void free_rotation(struct api_worker *worker)
+{
+    struct rotation *rotation = sr_container(worker, struct rotation, worker);
+    sr_free(rotation->actor);
+    sr_free(rotation);
+}
+
+static void start_rotation(struct sr_api *api, struct sr_call *call, enum sr_key_kind kind)
+{
+    static const struct api_worker_kind worker_kind = {
+        .stream = {.poll = poll_rotation, .free = cancel_rotation, .ignores_node_state = true},
+        .name = "sr-key-change",
+        .run = run_rotation,
+        .free = free_rotation};
+    struct rotation *rotation = sr_zalloc(sizeof(*rotation));
+    rotation->env = api->env;
+    rotation->kind = kind;
+    rotation->actor = sr_strdup(call->actor);
+    if (!api_worker_start(api, &rotation->worker, call, &worker_kind)) {
+        free_rotation(&rotation->worker);
+    }
+}
+
+void api_key_rotate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const char *kind = ((const Strongroom__V1__KeyRotateRequest *)message)->kind;
+    if (strcmp(kind, "data") == 0) {
+        start_rotation(api, call, SR_DATA_KEY);
+    } else if (strcmp(kind, "archive") == 0) {
+        start_rotation(api, call, SR_BACKUP_SECRET_KEY);
+    } else {
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: kind: must be data or archive");
+    }
+}
+
+void api_key_rewrap(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    start_rotation(api, call, SR_MASTER_KEY);
+}

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A request, a cancellation, and a confirmation are one command each. node/cluster/erasure.c and
+ * node/backup/erasure/subject_keys.c do the rest.
+ */
+#include "node/api/erasure/erasure.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/checked_clock.h"
+#include "base/clock.h"
+#include "base/secret.h"
+#include "node/backup/erasure/readable.h"
+#include "storage/encryption/aead.h"
+#include "storage/state/backup/backups.h"
+
+/* A write runs again only if yet another erasure has overtaken it. */
+#define ENCRYPT_TRIES_MAX 64
+
+static const struct sr_config *config_of(const struct sr_api *api)
+{
+    static const struct sr_config none;
+    return api->env->config != NULL ? api->env->config : &none;
+}
+
+bool api_prefetch_subject_key(void *arg, const char *path, struct sr_bytes message)
+{
+    enum { KEY_TAG = 1 << 3 | 2 }; /* of PutRequest. Encoders write it first */
+    struct sr_api *api = arg;
+    struct sr_reader reader = sr_reader_of(message.data, message.size);
+    if (sr_read_u8(&reader) != KEY_TAG || strcmp(path, "/etcdserverpb.KV/Put") != 0) {
+        return false;
+    }
+    return sr_subject_encryptor_prefetch(api->encryptor,
+                                         sr_read_bytes(&reader, sr_read_varint(&reader)));
+}
+
+bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
+                        Strongroom__Command *command)
+{
+    const struct sr_config *config = config_of(api);
+    struct sr_call *call = pending->call;
+    enum sr_api_error error = sr_subject_command_encrypt(
+        api->encryptor, command, config->erasure.subjects, config->erasure.subjects_count);
+    pending->change.tries = api->tries;
+    if (error == SR_API_SUBJECTS_UNKNOWN &&
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+        api_pending_drop(api, pending);
+        api_reject_after_catch_up(api, call, error); /* this node may be behind */
+    } else if (error != SR_API_NONE) {
+        api_pending_fail(api, pending, error);
+    }
+    return error == SR_API_NONE;
+}
+
+void api_retry_encryption(struct sr_api *api, struct api_pending *pending)
+{
+    struct sr_call *call = pending->call;
+    unsigned tries = pending->change.tries + 1;
+    api_pending_drop(api, pending);
+    if (tries < ENCRYPT_TRIES_MAX) {
+        api_call_retry(api, call, tries);
+    } else {
+        sr_call_fail_api(call, SR_API_SUBJECT_KEY_CHANGED);
+    }
+}
+
+static void propose_step(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                         Strongroom__ErasureChange__ChangeCase kind)
+{
+    const Strongroom__V1__EraseRequest *request = (const Strongroom__V1__EraseRequest *)message;
+    Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
+    bool is_on = state->epoch > 0; /* then all members know the command */
+    sr_erasure_free(state);
+    if (!is_on || request->subject.len > SR_KEY_BYTES_MAX) {
+        api_reject_after_catch_up(api, call, SR_API_NOT_A_SUBJECT);
+        return;
+    }
+    if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+        sr_call_fail_api(call, SR_API_ERASURE_REASON);
+        return;
+    }
+    /* Hiding writes a copy of the records. So does a cancellation, but that must stay possible. */
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE &&
+        config_of(api)->erasure.grace_period_ms > 0 && !api_accepts_puts(api)) {
+        sr_call_fail_api(call, SR_API_NO_SPACE);
+        return;
+    }
+    uint8_t random[SR_KEY_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    Strongroom__ErasureErase erase = STRONGROOM__ERASURE_ERASE__INIT;
+    erase.subject = request->subject;
+    erase.reason = request->reason;
+    erase.random = (ProtobufCBinaryData){sizeof(random), random};
+    erase.requester = api_unconst(call->actor);
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+        erase.grace_period_ms = config_of(api)->erasure.grace_period_ms;
+        erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
+    }
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    change.change_case = kind;
+    change.erase = &erase; /* or cancel, or confirm: they share a union */
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
+    command.erasure = &change;
+    (void)api_propose(api, call, &command, API_PENDING_WRITE);
+    sr_secret_wipe(random, sizeof(random));
+}
+
+void api_erase(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE);
+}
+
+void api_erasure_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL);
+}
+
+/* The role root is not enough, since the requester can grant it. */
+void api_erasure_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    if (api_is_listed_admin(api, call)) {
+        propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
+    } else {
+        sr_call_fail_api(call, SR_API_SECOND_APPROVER);
+    }
+}
+
+void api_erasure_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    struct sr_store *store = api->env->store;
+    Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
+    Strongroom__V1__KeyHolder list[SR_KEY_HOLDERS_MAX];
+    Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
+    struct sr_key_holders holders;
+    uint64_t bytes = 0;
+    response.state = sr_store_erasure(store);
+    sr_subjects_measure(sr_store_subjects(store), &response.subjects, &bytes);
+    sr_erasure_holders(store, response.state, &holders);
+    for (size_t i = 0; i < holders.count; i++) {
+        strongroom__v1__key_holder__init(&list[i]);
+        list[i].name = holders.list[i].name;
+        list[i].is_target = holders.list[i].member == 0;
+        list[i].destroyed = holders.list[i].destroyed;
+        if (list[i].is_target) {
+            list[i].error = sr_erasure_target(response.state, list[i].name)->error;
+        }
+        pointers[i] = &list[i];
+    }
+    response.holders = pointers;
+    response.n_holders = response.state->epoch > 0 ? holders.count : 0;
+    response.grace_period_ms = config_of(api)->erasure.grace_period_ms;
+    Strongroom__BackupCatalog *catalog = NULL;
+    sr_check(sr_store_catalog(store, &catalog, NULL) == SR_OK);
+    struct sr_readable_backups *readable =
+        sr_readable_backups(config_of(api)->offsite, catalog, response.state->legacy,
+                            sr_checked_clock(sr_clock_wall_ms()).earliest_ms);
+    response.readable_backups = readable->list;
+    response.n_readable_backups = readable->count;
+    api_reply(api, call, sr_store_revision(store), &response.base);
+    sr_free(readable);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    sr_erasure_free(response.state);
+}

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * RangeStream: a Range whose answer comes in many messages. All of them are of one revision, and
+ * the last one has the header. Whatever the size of the answer, little of it is in memory: a slice
+ * is read only when the client has taken what came before.
+ *
+ *   read index ──► ranges ──slice──► message ──sent──┐
+ *                    ▲  ▲                            │
+ *                    │  └────────the client has room─┤
+ *                    └──turn, tick───── waits ◄──────┘ it has none
+ *
+ * A turn works on the first SR_LONG_READS_MAX of the list, and only a sent message moves a stream
+ * to its end. So no more than that many have a part of a message.
+ *
+ * The call is authorized again before each slice.
+ */
+#include "base/check.h"
+#include "base/log.h"
+#include "node/api/auth/auth.h"
+#include "node/api/core/internal.h"
+#include "proto/message.h"
+#include "proto/validate.h"
+
+struct range_stream {
+    struct api_stream stream;
+    struct sr_list link; /* in service.ranges, or in no list: the client has no room */
+    struct sr_arena arena;
+    const Etcdserverpb__RangeRequest *request; /* in `arena` */
+    struct sr_range *range;
+    struct sr_buf message; /* complete, and not sent yet */
+    bool is_last;          /* `message` is the last one */
+};
+
+/* ---- Until it may read ---- */
+
+static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *request)
+{
+    bool is_sorted = request->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY ||
+                     request->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    bool is_filtered = request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
+                       request->min_create_revision != 0 || request->max_create_revision != 0;
+    enum sr_api_error error = sr_validate_range(request);
+    return error != SR_API_NONE ? error
+           : is_sorted          ? SR_API_STREAM_SORT
+           : is_filtered        ? SR_API_STREAM_FILTER
+                                : SR_API_NONE;
+}
+
+void api_range_stream(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
+    enum sr_api_error error = validate_request(request);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_RANGE_STREAM);
+    if (pending == NULL) {
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+    } else if (request->serializable) {
+        api_range_stream_start(api, pending);
+    } else {
+        api_read_index(api, pending);
+    }
+}
+
+/* ---- Reading ---- */
+
+static void range_free(struct sr_api *api, struct api_stream *stream)
+{
+    (void)api;
+    struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
+    sr_list_remove(&range_stream->link);
+    sr_range_free(range_stream->range);
+    sr_buf_close(&range_stream->message);
+    sr_arena_close(&range_stream->arena);
+    sr_free(range_stream);
+}
+
+/* Let @stream read in the next turn, if its client takes more. */
+static void poll_range(struct sr_api *api, struct api_stream *stream)
+{
+    struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
+    if (sr_list_is_empty(&range_stream->link) && sr_call_has_space(stream->call)) {
+        sr_list_append(&api->ranges, &range_stream->link);
+        api_schedule_poll(api);
+    }
+}
+
+/* Room for all answers together comes without a word. */
+static void range_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
+{
+    (void)now_ns;
+    poll_range(api, stream);
+}
+
+void api_range_stream_start(struct sr_api *api, struct api_pending *pending)
+{
+    static const struct api_stream_kind kind = {
+        .tick = range_tick, .poll = poll_range, .free = range_free};
+    struct sr_call *call = pending->call;
+    api_pending_drop(api, pending);
+    if (api->is_draining) {
+        sr_call_fail_api(call, SR_API_STOPPED);
+        return;
+    }
+    struct range_stream *range_stream = sr_zalloc(sizeof(*range_stream));
+    sr_list_init(&range_stream->link);
+    sr_arena_init(&range_stream->arena, SR_UNPACK_BYTES_MAX);
+    const Etcdserverpb__RangeRequest *request =
+        (const Etcdserverpb__RangeRequest *)sr_message_unpack(
+            &etcdserverpb__range_request__descriptor, &range_stream->arena, call->message.data,
+            call->message.size, NULL);
+    sr_check(request != NULL); /* it was unpacked before */
+    api_access_refresh(api);
+    enum sr_api_error error = api_permits_request(api, call, &request->base);
+    if (error != SR_API_NONE) { /* it was permitted when the call came */
+        sr_arena_close(&range_stream->arena);
+        sr_free(range_stream);
+        sr_call_fail_api(call, error);
+        return;
+    }
+    range_stream->request = request;
+    range_stream->range = sr_range_new_chunked(request);
+    api_stream_open(api, &range_stream->stream, call, &kind);
+    poll_range(api, &range_stream->stream);
+}
+
+/* Make a message of @content, which is a part of the answer. */
+static void pack_chunk(struct range_stream *range_stream, struct sr_bytes content)
+{
+    api_message_begin(&range_stream->message, content.size);
+    sr_buf_append(&range_stream->message, content.data, content.size);
+}
+
+static void pack_last(const struct sr_api *api, struct range_stream *range_stream, uint64_t term)
+{
+    struct sr_buf content = {0};
+    api_header_append(api, &content, sr_range_header_revision(range_stream->range), term);
+    sr_range_pack(range_stream->range, &content);
+    pack_chunk(range_stream, (struct sr_bytes){content.data, content.size});
+    sr_buf_close(&content);
+    range_stream->is_last = true;
+}
+
+/* Read on, up to the next message. False: the stream has failed, and is gone. */
+static bool read_batch(struct sr_api *api, struct range_stream *range_stream, struct sr_view *view,
+                       uint64_t term)
+{
+    enum sr_api_error error = SR_API_NONE;
+    struct sr_err err = {0};
+    int status = sr_range_step(range_stream->range, view, SR_READ_BATCH_KEYS, &error, &err);
+    if (status == SR_OK) {
+        pack_last(api, range_stream, term);
+    } else if (status == SR_AGAIN && sr_range_chunk(range_stream->range).size > 0) {
+        pack_chunk(range_stream, sr_range_chunk(range_stream->range));
+        sr_range_chunk_taken(range_stream->range);
+    } else if (status != SR_AGAIN) {
+        if (status != SR_INVALID) {
+            sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", err.text);
+            error = SR_API_STORE_FAILED;
+        }
+        api_stream_fail(api, &range_stream->stream, error);
+        return false;
+    }
+    return true;
+}
+
+static void send_message(struct sr_api *api, struct range_stream *range_stream)
+{
+    if (!sr_call_send(range_stream->stream.call, &range_stream->message)) {
+        api->responses_full = true; /* all answers together are too many: until the next tick */
+        return;
+    }
+    sr_list_remove(&range_stream->link);
+    if (range_stream->is_last) {
+        api_stream_end(api, &range_stream->stream);
+    } else if (sr_call_has_space(range_stream->stream.call)) {
+        sr_list_append(&api->ranges, &range_stream->link);
+    }
+}
+
+bool api_range_streams_ready(const struct sr_api *api)
+{
+    return !sr_list_is_empty(&api->ranges) && !api->responses_full;
+}
+
+void api_range_streams_read(struct sr_api *api, struct sr_view *view, uint64_t term)
+{
+    struct sr_list *at = api->ranges.next;
+    for (unsigned i = 0; i < SR_LONG_READS_MAX && at != &api->ranges; i++) {
+        struct range_stream *range_stream = sr_container(at, struct range_stream, link);
+        at = at->next;
+        enum sr_api_error error =
+            api_permits_request(api, range_stream->stream.call, &range_stream->request->base);
+        if (error != SR_API_NONE) {
+            api_stream_fail(api, &range_stream->stream, error);
+        } else if ((range_stream->message.size > 0 || read_batch(api, range_stream, view, term)) &&
+                   range_stream->message.size > 0) {
+            send_message(api, range_stream);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * LeaseKeepAlive: a stream of renewals, with an answer for each, in order. One client may renew
+ * thousands of leases on one stream. So all that have come while consensus was busy with earlier
+ * ones go there together.
+ *
+ *   message ──► waiting ──► asked: the first ones, together ──► answered, sent
+ *                  ▲───────────── has run out, but is not gone yet: ask again
+ */
+#include "base/clock.h"
+#include "node/api/core/internal.h"
+#include "storage/mvcc/lease/leases.h"
+
+struct renewals {
+    struct api_stream stream;
+    struct sr_buf ids;   /* int64_t of each that is not answered, oldest first */
+    size_t in_flight;    /* how many of them consensus has, or had last */
+    bool is_full;        /* the client's next message was refused */
+    bool is_closing;     /* the client sends no more */
+    uint64_t stalled_ns; /* since when the oldest has made no progress; 0: it has not been asked */
+};
+
+static size_t count_of(const struct renewals *renewals)
+{
+    return renewals->ids.size / sizeof(int64_t);
+}
+
+/* Ask about all that wait, unless some are being asked about. False: the stream has failed. */
+static bool submit_renewals(struct sr_api *api, struct renewals *renewals)
+{
+    struct sr_call *call = renewals->stream.call;
+    if (call->state != NULL || count_of(renewals) == 0) {
+        return true;
+    }
+    struct api_pending *pending = api_pending_add(api, call, API_PENDING_KEEPALIVE);
+    if (pending == NULL) {
+        api_stream_fail(api, &renewals->stream, SR_API_TOO_MANY_REQUESTS);
+        return false;
+    }
+    renewals->in_flight = count_of(renewals);
+    return api_leases_read_index(api, pending, (const int64_t *)(void *)renewals->ids.data,
+                                 renewals->in_flight, true);
+}
+
+static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCMessage *message)
+{
+    struct renewals *renewals = sr_container(stream, struct renewals, stream);
+    int64_t id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id;
+    renewals->is_full = count_of(renewals) == SR_RENEWALS_WAITING_MAX;
+    if (renewals->is_full) {
+        return false;
+    }
+    sr_buf_append(&renewals->ids, &id, sizeof(id));
+    (void)submit_renewals(api, renewals);
+    return true;
+}
+
+/* Answer the renewal of lease @id, of which the leader said @remaining_ms. False: not now. */
+static bool send_response(struct sr_api *api, struct renewals *renewals, int64_t id,
+                          uint64_t remaining_ms, uint64_t term)
+{
+    struct sr_store *store = api->env->store;
+    Etcdserverpb__LeaseKeepAliveResponse response = ETCDSERVERPB__LEASE_KEEP_ALIVE_RESPONSE__INIT;
+    struct sr_lease lease;
+    response.id = id;
+    if (sr_lease_find(store, id, &lease)) {
+        if (remaining_ms == 0) {
+            return false; /* its keys are still there */
+        }
+        response.ttl = lease.ttl;
+    }
+    struct sr_buf *buf = api_reply_buffer(api);
+    api_header_append(api, buf, sr_store_revision(store), term);
+    size_t size = etcdserverpb__lease_keep_alive_response__get_packed_size(&response);
+    etcdserverpb__lease_keep_alive_response__pack(&response, sr_buf_extend(buf, size));
+    return sr_call_send(renewals->stream.call, buf);
+}
+
+/* End the stream if all is answered, or go on. */
+static void resume_stream(struct sr_api *api, struct renewals *renewals)
+{
+    if (count_of(renewals) == 0 && renewals->is_closing) {
+        api_stream_end(api, &renewals->stream);
+        return;
+    }
+    if (renewals->is_full && count_of(renewals) < SR_RENEWALS_WAITING_MAX) {
+        renewals->is_full = false;
+        sr_call_resume(renewals->stream.call); /* may bring messages, and end the stream */
+    }
+}
+
+void api_keepalive_on_result(struct sr_api *api, struct api_pending *pending,
+                             const struct sr_result *result)
+{
+    struct sr_call *call = pending->call;
+    struct renewals *renewals =
+        sr_container((struct api_stream *)call->stream, struct renewals, stream);
+    if (result->error != SR_API_NONE) {
+        api_pending_fail(api, pending, result->error);
+        return;
+    }
+    api_pending_drop(api, pending);
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    const int64_t *ids = (const int64_t *)(void *)renewals->ids.data;
+    size_t done = 0;
+    for (; done < renewals->in_flight; done++) {
+        uint64_t remaining_ms =
+            done < result->lease_count ? result->leases[done].left_ms : SR_LEASE_UNKNOWN;
+        if (!send_response(api, renewals, ids[done], remaining_ms, info.term)) {
+            break;
+        }
+    }
+    sr_buf_consume(&renewals->ids, done * sizeof(int64_t));
+    if (done > 0) {
+        renewals->stalled_ns = 0;
+    }
+    /* If some could not be answered, the next tick asks again. */
+    if (done < renewals->in_flight || submit_renewals(api, renewals)) {
+        resume_stream(api, renewals);
+    }
+}
+
+static void half_close(struct sr_api *api, struct api_stream *stream)
+{
+    struct renewals *renewals = sr_container(stream, struct renewals, stream);
+    renewals->is_closing = true;
+    resume_stream(api, renewals);
+}
+
+/* Go on with what could not be answered: a lease is not gone yet, or the client takes nothing. */
+static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
+{
+    struct renewals *renewals = sr_container(stream, struct renewals, stream);
+    uint64_t timeout_ns = (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
+    if (count_of(renewals) == 0) {
+        return;
+    }
+    renewals->stalled_ns = renewals->stalled_ns == 0 ? now_ns : renewals->stalled_ns;
+    if (now_ns - renewals->stalled_ns > timeout_ns) {
+        api_stream_fail(api, stream, SR_API_TIMED_OUT);
+    } else {
+        (void)submit_renewals(api, renewals);
+    }
+}
+
+static void free_renewals(struct sr_api *api, struct api_stream *stream)
+{
+    struct renewals *renewals = sr_container(stream, struct renewals, stream);
+    if (stream->call->state != NULL) {
+        api_pending_drop(api, stream->call->state);
+    }
+    sr_buf_close(&renewals->ids);
+    sr_free(renewals);
+}
+
+void api_lease_keep_alive(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_stream_kind kind = {
+        .message = on_message, .half_close = half_close, .tick = tick, .free = free_renewals};
+    struct renewals *renewals = sr_zalloc(sizeof(*renewals));
+    api_stream_open(api, &renewals->stream, call, &kind);
+    (void)on_message(api, &renewals->stream, message);
+}

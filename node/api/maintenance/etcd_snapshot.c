@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * etcd's Maintenance/Snapshot: the state as a file that etcd can restore (storage/etcd/export.h).
+ *
+ *   a thread reads the state ──► ready, bounded ──► the loop ──► messages to the client
+ *
+ * The thread waits while the client does not take what is ready.
+ */
+#include "node/api/auth/auth.h"
+#include "node/api/core/method.h"
+#include "node/api/core/worker.h"
+#include "proto/gateway.h"
+#include "storage/etcd/export.h"
+
+/* As large as etcd's. */
+#define BLOB_BYTES_MAX  ((size_t)32 * 1024)
+#define READY_BYTES_MAX ((size_t)1024 * 1024)
+/* The SHA-256 of the file has a message of its own, the last one. */
+#define DIGEST_BYTES ((uint64_t)32)
+
+struct export
+{
+    struct api_worker worker;
+    uint64_t remaining; /* bytes that the client has not been sent */
+
+    pthread_mutex_t mutex; /* for what follows */
+    pthread_cond_t drained;
+    struct sr_buf ready;
+    uint64_t bytes; /* of the file; 0: not known yet */
+    int status;     /* once it has ended */
+};
+
+/* ---- The thread ---- */
+
+static int begin_file(void *arg, uint64_t bytes, struct sr_err *err)
+{
+    struct export *export = arg;
+    (void)err;
+    pthread_mutex_lock(&export->mutex);
+    export->bytes = bytes;
+    pthread_mutex_unlock(&export->mutex);
+    return SR_OK;
+}
+
+static int put_bytes(void *arg, struct sr_bytes data, struct sr_err *err)
+{
+    struct export *export = arg;
+    pthread_mutex_lock(&export->mutex);
+    while (export->ready.size >= READY_BYTES_MAX && !atomic_load(&export->worker.stopping)) {
+        pthread_cond_wait(&export->drained, &export->mutex);
+    }
+    bool was_empty = export->ready.size < BLOB_BYTES_MAX;
+    sr_buf_append(&export->ready, data.data, data.size);
+    bool should_wake = was_empty && export->ready.size >= BLOB_BYTES_MAX;
+    pthread_mutex_unlock(&export->mutex);
+    if (should_wake) {
+        sr_mailbox_wake(export->worker.mailbox);
+    }
+    return atomic_load(&export->worker.stopping) ? sr_err_set(err, SR_CLOSED, "the client is gone")
+                                                 : SR_OK;
+}
+
+static void run_export(struct api_worker *worker)
+{
+    struct export *export = sr_container(worker, struct export, worker);
+    struct sr_export_sink sink = {.begin = begin_file, .put = put_bytes, .arg = export};
+    struct sr_err err = {0};
+    int status = api_worker_wait_flushed(worker, &err);
+    if (status == SR_OK) {
+        status = sr_export(worker->store, &sink, &worker->stopping, &err);
+    }
+    if (status != SR_OK && !atomic_load(&export->worker.stopping)) {
+        sr_log(SR_LOG_WARN, "service", "no snapshot for etcd", "reason=\"%s\"", err.text);
+    }
+    pthread_mutex_lock(&export->mutex);
+    export->status = status;
+    pthread_mutex_unlock(&export->mutex);
+}
+
+/* ---- The loop ---- */
+
+/* Pack the next message, if all of it is ready. Returns how many bytes of the file it has. */
+static size_t pack_blob(struct export *export, struct sr_buf *out)
+{
+    pthread_mutex_lock(&export->mutex);
+    if (export->remaining == 0) {
+        export->remaining = export->bytes; /* it has just begun, or not yet */
+    }
+    uint64_t data =
+        export->remaining > DIGEST_BYTES ? export->remaining - DIGEST_BYTES : export->remaining;
+    size_t size = data < BLOB_BYTES_MAX ? (size_t)data : BLOB_BYTES_MAX;
+    if (size == 0 || export->ready.size < size) {
+        pthread_mutex_unlock(&export->mutex);
+        return 0;
+    }
+    Etcdserverpb__SnapshotResponse response = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
+    response.version = api_unconst(SR_ETCD_VERSION);
+    response.remaining_bytes = export->remaining - size;
+    response.blob = (ProtobufCBinaryData){size, export->ready.data};
+    size_t packed = etcdserverpb__snapshot_response__get_packed_size(&response);
+    (void)etcdserverpb__snapshot_response__pack(&response, sr_buf_extend(out, packed));
+    pthread_mutex_unlock(&export->mutex);
+    return size;
+}
+
+/* Send what is ready and what the client takes. True: that was the last of it. */
+static bool send_blobs(struct sr_api *api, struct export *export)
+{
+    for (;;) {
+        struct sr_buf *message = api_reply_buffer(api);
+        size_t size = pack_blob(export, message);
+        if (size == 0 || !sr_call_send(export->worker.stream.call, message)) {
+            return false;
+        }
+        pthread_mutex_lock(&export->mutex);
+        sr_buf_consume(&export->ready, size);
+        pthread_cond_signal(&export->drained);
+        pthread_mutex_unlock(&export->mutex);
+        export->remaining -= size;
+        if (export->remaining == 0) {
+            return true;
+        }
+    }
+}
+
+static void poll_export(struct sr_api *api, struct api_stream *stream)
+{
+    struct export *export = sr_container(stream, struct export, worker.stream);
+    bool exited = atomic_load(&export->worker.exited);
+    enum sr_api_error error = api_reauthorize(api, stream->call);
+    if (error == SR_API_NONE) {
+        error = api_permits_export(api, stream->call);
+    }
+    if (error != SR_API_NONE) {
+        api_stream_fail(api, stream, error);
+    } else if (send_blobs(api, export)) {
+        api_stream_end(api, stream);
+    } else if (exited && export->status != SR_OK) {
+        api_stream_fail(api, stream, api_worker_error(export->status));
+    }
+}
+
+static void export_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
+{
+    (void)now_ns;
+    poll_export(api, stream);
+}
+
+/* The thread still uses the export. */
+static void cancel_export(struct sr_api *api, struct api_stream *stream)
+{
+    struct export *export = sr_container(stream, struct export, worker.stream);
+    (void)api;
+    pthread_mutex_lock(&export->mutex);
+    atomic_store(&export->worker.stopping, true);
+    pthread_cond_signal(&export->drained);
+    pthread_mutex_unlock(&export->mutex);
+}
+
+static void free_export(struct api_worker *worker)
+{
+    struct export *export = sr_container(worker, struct export, worker);
+    pthread_mutex_destroy(&export->mutex);
+    pthread_cond_destroy(&export->drained);
+    sr_buf_wipe(&export->ready);
+    sr_free(export);
+}
+
+void api_etcd_snapshot(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_worker_kind kind = {
+        .stream = {.poll = poll_export, .tick = export_tick, .free = cancel_export},
+        .name = "sr-export",
+        .run = run_export,
+        .free = free_export};
+    (void)message;
+    enum sr_api_error error = api_permits_export(api, call);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    struct export *export = sr_zalloc(sizeof(*export));
+    pthread_mutex_init(&export->mutex, NULL);
+    pthread_cond_init(&export->drained, NULL);
+    if (!api_worker_start(api, &export->worker, call, &kind)) {
+        free_export(&export->worker);
+    }
+}

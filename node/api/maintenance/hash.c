@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * etcd's Hash and HashKV: whether members have the same state. HashKV reads all of it, on a thread
+ * of its own. Hash is about the files of etcd, and means little there. Ours is a part of the state
+ * hash, which all members have in common at the same point of the log.
+ *
+ * Both reveal values to a client that can guess them, so they count as reads of all keys.
+ */
+#include "storage/etcd/hash.h"
+#include "node/api/core/method.h"
+#include "node/api/core/worker.h"
+
+struct hash_worker {
+    struct api_worker worker;
+    int64_t revision;           /* the revision; 0: the newest */
+    struct sr_etcd_hash result; /* these two: once the thread has ended */
+    int status;
+};
+
+void api_hash(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Etcdserverpb__HashResponse response = ETCDSERVERPB__HASH_RESPONSE__INIT;
+    uint8_t hash[32];
+    int64_t revision = 0;
+    uint64_t index = 0;
+    (void)message;
+    sr_store_state_hash(api->env->store, hash, &revision, &index);
+    response.hash = sr_get_u32(hash);
+    api_reply(api, call, revision, &response.base);
+}
+
+static void run_hash(struct api_worker *worker)
+{
+    struct hash_worker *task = sr_container(worker, struct hash_worker, worker);
+    struct sr_err err = {0};
+    task->status = api_worker_wait_flushed(worker, &err);
+    if (task->status == SR_OK) {
+        task->status =
+            sr_etcd_hash(worker->store, task->revision, &worker->stopping, &task->result, &err);
+    }
+    if (task->status != SR_OK && !atomic_load(&worker->stopping)) {
+        sr_log(SR_LOG_WARN, "service", "no hash for etcd", "reason=\"%s\"", err.text);
+    }
+}
+
+static void poll_hash(struct sr_api *api, struct api_stream *stream)
+{
+    struct hash_worker *task = sr_container(stream, struct hash_worker, worker.stream);
+    if (!atomic_load(&task->worker.exited)) {
+        return;
+    }
+    if (task->status != SR_OK) {
+        api_stream_fail(api, stream,
+                        task->status == SR_INVALID ? SR_API_COMPACTED
+                                                   : api_worker_error(task->status));
+        return;
+    }
+    struct sr_call *call = stream->call;
+    enum sr_api_error error = api_reauthorize(api, call);
+    if (error != SR_API_NONE) {
+        api_stream_fail(api, stream, error);
+        return;
+    }
+    Etcdserverpb__HashKVResponse response = ETCDSERVERPB__HASH_KVRESPONSE__INIT;
+    response.hash = task->result.hash;
+    response.compact_revision = task->result.compact_revision;
+    response.hash_revision = task->result.revision;
+    api_stream_cancel(api, stream);
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+}
+
+static void hash_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
+{
+    (void)now_ns;
+    poll_hash(api, stream);
+}
+
+/* The thread still uses the job. */
+static void cancel_hash(struct sr_api *api, struct api_stream *stream)
+{
+    (void)api;
+    atomic_store(&sr_container(stream, struct hash_worker, worker.stream)->worker.stopping, true);
+}
+
+static void free_hash(struct api_worker *worker)
+{
+    sr_free(sr_container(worker, struct hash_worker, worker));
+}
+
+void api_hash_kv(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_worker_kind kind = {
+        .stream = {.poll = poll_hash, .tick = hash_tick, .free = cancel_hash},
+        .name = "sr-hash",
+        .run = run_hash,
+        .free = free_hash};
+    const struct sr_store *store = api->env->store;
+    int64_t revision = ((const Etcdserverpb__HashKVRequest *)message)->revision;
+    if (revision > sr_store_revision(store)) {
+        sr_call_fail_api(call, SR_API_FUTURE_REVISION);
+        return;
+    }
+    if (revision > 0 && revision < sr_store_compact_revision(store)) {
+        sr_call_fail_api(call, SR_API_COMPACTED);
+        return;
+    }
+    struct hash_worker *task = sr_zalloc(sizeof(*task));
+    task->revision = revision > 0 ? revision : 0;
+    if (!api_worker_start(api, &task->worker, call, &kind)) {
+        sr_free(task);
+    }
+}

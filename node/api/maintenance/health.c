@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * grpc.health.v1. A node whose store has failed, or whose state was found to differ, still answers
+ * this: it says that it does not serve.
+ */
+#include "base/alloc.h"
+#include "node/api/core/internal.h"
+#include "proto/health.pb-c.h"
+
+typedef Grpc__Health__V1__HealthCheckResponse__ServingStatus serving_status;
+#define SERVING         GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
+#define NOT_SERVING     GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING
+#define SERVICE_UNKNOWN GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN
+
+static serving_status status_now(struct sr_api *api)
+{
+    return api_store_failed(api) || api_is_quarantined(api) ? NOT_SERVING : SERVING;
+}
+
+static struct sr_buf *pack_status(struct sr_api *api, serving_status status)
+{
+    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
+    response.status = status;
+    struct sr_buf *reply = api_reply_buffer(api);
+    size_t size = protobuf_c_message_get_packed_size(&response.base);
+    protobuf_c_message_pack(&response.base, sr_buf_extend(reply, size));
+    return reply;
+}
+
+void api_health(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Grpc__Health__V1__HealthCheckRequest *request =
+        (Grpc__Health__V1__HealthCheckRequest *)message;
+    if (request->service[0] != '\0') {
+        sr_call_fail(call, SR_GRPC_NOT_FOUND, "unknown service");
+        return;
+    }
+    sr_call_reply(call, pack_status(api, status_now(api)));
+}
+
+/* ---- Watch: the status now, and again whenever it changes ---- */
+
+struct health_watch {
+    struct api_stream stream;
+    serving_status reported;
+    bool is_unknown; /* nobody has the service that it asked for, and nobody ever will */
+};
+
+static void send_status(struct sr_api *api, struct health_watch *watch, serving_status status)
+{
+    if (status != watch->reported && sr_call_send(watch->stream.call, pack_status(api, status))) {
+        watch->reported = status;
+    }
+}
+
+static void health_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
+{
+    (void)now_ns;
+    struct health_watch *watch = sr_container(stream, struct health_watch, stream);
+    send_status(api, watch, watch->is_unknown ? SERVICE_UNKNOWN : status_now(api));
+}
+
+static void health_free(struct sr_api *api, struct api_stream *stream)
+{
+    (void)api;
+    sr_free(sr_container(stream, struct health_watch, stream));
+}
+
+void api_health_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_stream_kind kind = {
+        .tick = health_tick, .free = health_free, .ignores_node_state = true};
+    const Grpc__Health__V1__HealthCheckRequest *request =
+        (Grpc__Health__V1__HealthCheckRequest *)message;
+    struct health_watch *watch = sr_zalloc(sizeof(*watch)); /* told: UNKNOWN */
+    watch->is_unknown = request->service[0] != '\0';
+    api_stream_open(api, &watch->stream, call, &kind);
+    health_tick(api, &watch->stream, 0);
+}

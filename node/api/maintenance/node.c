@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom.v1.Node: what this node does by itself, also without a leader.
+ */
+#include "node/api/maintenance/node.h"
+
+#include <string.h>
+
+#include "node/api/audit/audit.h"
+#include "node/api/core/method.h"
+#include "node/api/core/worker.h"
+#include "node/net/certificates.h"
+
+#define REASON_BYTES_MAX 200
+
+void api_tls_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const struct sr_config *config = api->env->config;
+    char *listen[SR_PORT_COUNT] = {config->client.listen, config->peer.listen,
+                                   config->admin.listen};
+    Strongroom__V1__TlsStatusResponse response = STRONGROOM__V1__TLS_STATUS_RESPONSE__INIT;
+    Strongroom__V1__TlsPort ports[SR_PORT_COUNT];
+    Strongroom__V1__TlsPort *pointers[SR_PORT_COUNT];
+    struct sr_arena arena;
+    (void)message;
+    sr_arena_init(&arena, SIZE_MAX / 2);
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        struct sr_tls_port *port = sr_certificates_port(api->env->certificates, i);
+        strongroom__v1__tls_port__init(&ports[i]);
+        ports[i].name = api_unconst(sr_port_name(i));
+        ports[i].listen = listen[i];
+        pointers[i] = &ports[i];
+        if (port != NULL) {
+            struct sr_tls_bundle *bundle = sr_tls_port_get(port);
+            sr_tls_bundle_describe(bundle, &arena, &ports[i]);
+            sr_tls_bundle_free(bundle);
+        }
+    }
+    response.ports = pointers;
+    response.n_ports = SR_PORT_COUNT;
+    api_reply(api, call, 0, &response.base);
+    sr_arena_close(&arena);
+}
+
+struct addresses {
+    Strongroom__V1__NodeAddress all[SR_MEMBERS_MAX];
+    Strongroom__V1__NodeAddress *pointers[SR_MEMBERS_MAX];
+};
+
+/* Returns their number. The texts stay in @membership. */
+static size_t list_addresses(const Strongroom__Membership *membership, struct addresses *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *from = membership->members[i];
+        Strongroom__V1__NodeAddress *to = out->pointers[count] = &out->all[count];
+        strongroom__v1__node_address__init(to);
+        to->id = from->id;
+        to->name = from->name;
+        to->client_urls = from->client_urls;
+        to->n_client_urls = from->n_client_urls;
+        count += from->n_client_urls > 0; /* or no node has taken the place */
+    }
+    return count;
+}
+
+/* ---- Seal ---- */
+
+/* Only this node's own file counts: a member that was taken over can forge users and roles, and a
+ * login needs a majority. */
+static bool can_seal(const struct sr_api *api, const struct sr_call *call)
+{
+    const struct sr_config *config = api->env->config;
+    for (unsigned i = 0; i < config->cluster.sealers_count; i++) {
+        if (strcmp(config->cluster.sealers[i], call->actor) == 0) {
+            return true;
+        }
+    }
+    return config->cluster.sealers_count == 0 && api_is_listed_admin(api, call);
+}
+
+void api_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const char *reason = ((const Strongroom__V1__SealRequest *)message)->reason;
+    if (!can_seal(api, call)) {
+        sr_call_fail(call, SR_GRPC_PERMISSION_DENIED,
+                     "strongroom: only the certificates in cluster.sealers may seal, or without "
+                     "that list those in cluster.administrators");
+        return;
+    }
+    if (strlen(reason) > REASON_BYTES_MAX) {
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: reason: longer than 200 bytes");
+        return;
+    }
+    if (!atomic_load(api->env->sealing)) { /* the command asks until the port is closed */
+        (void)api_audit_admits(api, call, message, AUDITED_ASYNC);
+    }
+    api->env->seal(api->env->arg, call->actor, reason);
+    Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;
+    Strongroom__Membership *membership = api_membership(api);
+    struct addresses addresses;
+    response.n_members = list_addresses(membership, &addresses);
+    response.members = addresses.pointers;
+    api_reply(api, call, 0, &response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
+/* ---- Reload ---- */
+
+struct reload_worker {
+    struct api_worker worker;
+    const struct sr_api_env *env;
+    struct sr_config_changes changes; /* these two: once the thread has ended */
+    struct sr_err err;
+};
+
+void api_refresh_env(struct sr_api *api)
+{
+    while (api->env->next != NULL) {
+        api->env = api->env->next;
+    }
+}
+
+static void run_reload(struct api_worker *worker)
+{
+    struct reload_worker *task = sr_container(worker, struct reload_worker, worker);
+    if (task->env->reload(task->env->arg, &task->changes, &task->err) == SR_OK) {
+        task->err.text[0] = '\0';
+    }
+}
+
+static size_t list_settings(struct sr_settings *settings, char **out)
+{
+    for (size_t i = 0; i < settings->count; i++) {
+        out[i] = settings->names[i];
+    }
+    return settings->count;
+}
+
+static void poll_reload(struct sr_api *api, struct api_stream *stream)
+{
+    struct reload_worker *task = sr_container(stream, struct reload_worker, worker.stream);
+    if (!atomic_load(&task->worker.exited)) {
+        return;
+    }
+    struct sr_call *call = stream->call;
+    Strongroom__V1__ReloadResponse response = STRONGROOM__V1__RELOAD_RESPONSE__INIT;
+    Strongroom__Membership *membership = api_membership(api);
+    struct addresses addresses;
+    char *names[2][SR_SETTINGS_MAX];
+    response.n_members = list_addresses(membership, &addresses);
+    response.members = addresses.pointers;
+    response.rejection = task->err.text;
+    response.n_changed = list_settings(&task->changes.applied, names[0]);
+    response.changed = names[0];
+    response.n_needs_restart = list_settings(&task->changes.need_restart, names[1]);
+    response.needs_restart = names[1];
+    api_stream_cancel(api, stream);
+    api_reply(api, call, 0, &response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
+static void reload_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
+{
+    (void)now_ns;
+    poll_reload(api, stream);
+}
+
+/* The thread still uses the job. */
+static void cancel_reload(struct sr_api *api, struct api_stream *stream)
+{
+    (void)api;
+    atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
+}
+
+static void free_reload(struct api_worker *worker)
+{
+    sr_free(sr_container(worker, struct reload_worker, worker));
+}
+
+void api_reload(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_worker_kind kind = {
+        .stream = {.poll = poll_reload, .tick = reload_tick, .free = cancel_reload},
+        .name = "sr-reload",
+        .run = run_reload,
+        .free = free_reload};
+    struct reload_worker *task = sr_zalloc(sizeof(*task));
+    (void)message;
+    task->env = api->env;
+    if (!api_worker_start(api, &task->worker, call, &kind)) {
+        sr_free(task);
+    }
+}

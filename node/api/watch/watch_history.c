@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Watchers that are behind read the history for themselves, one slice after the other, each in its
+ * turn. A slice gives one message: as many whole revisions as it has, with the store's revision in
+ * the header.
+ *
+ * If a revision takes more than a slice, its events have to be gathered, as they belong into one
+ * message. That takes memory, so only one watcher of a loop does this at a time.
+ */
+#include "base/log.h"
+#include "node/api/watch/watch_internal.h"
+#include "proto/budgets.h"
+
+/* A message is full after so many revisions, as in etcd, or bytes. */
+#define REVISIONS_MAX 1000
+#define BATCH_BYTES   ((size_t)64 * 1024)
+/* A watcher that asked for fragments gets pieces of at most this, if there is more than one event
+ * in them. */
+#define FRAGMENT_BYTES ((size_t)SR_MESSAGE_BYTES_MAX)
+
+/* A slice that is being read. */
+struct batch {
+    struct api_watches *watches;
+    struct watcher *watcher;
+    int64_t view_revision; /* the revision of the view */
+    struct sr_buf body;
+    int64_t revision;                /* of the last event in the body; 0: it is empty */
+    size_t complete_bytes;           /* so many bytes of the body are whole revisions ... */
+    struct sr_event_position resume; /* ... and the watcher goes on here when it has had them */
+    size_t events;
+};
+
+void watch_history_discard(struct api_watches *watches, const struct watcher *watcher)
+{
+    if (watches->long_read.watcher != watcher) {
+        return;
+    }
+    watches->long_read.watcher = NULL;
+    sr_buf_close(&watches->long_read.body);
+    (void)sr_call_reserve(watcher->stream->stream.call, 0);
+    while (!sr_list_is_empty(&watches->stalled)) {
+        struct sr_list *item = watches->stalled.next;
+        sr_list_remove(item);
+        sr_list_append(&watches->unsynced, item);
+        api_schedule_poll(watches->api);
+    }
+}
+
+/* Send the first @size bytes of the body. False: the client does not take them now. */
+static bool send_events(struct batch *batch, size_t size, bool is_fragment)
+{
+    struct sr_buf *message = api_reply_buffer(batch->watches->api);
+    sr_buf_append(message, batch->body.data, size);
+    if (!watch_send_events(batch->watches, batch->watcher, batch->view_revision, message,
+                           is_fragment)) {
+        return false;
+    }
+    sr_buf_consume(&batch->body, size);
+    sr_count(&batch->watches->api->env->watch_metrics->events, batch->events);
+    batch->events = 0;
+    return true;
+}
+
+/* Pack the current event of @iter. SR_LIMIT: the client does not take what came before it. */
+static int add_event(struct batch *batch, struct sr_event_iter *iter,
+                     struct sr_event_position before, struct sr_err *err)
+{
+    struct watcher *watcher = batch->watcher;
+    size_t size = batch->body.size;
+    int status = sr_event_iter_pack(iter, &batch->body, watcher->with_previous, err);
+    if (status == SR_OK && watcher->fragments && size > 0 && batch->body.size > FRAGMENT_BYTES) {
+        if (!send_events(batch, size, true)) {
+            return SR_LIMIT;
+        }
+        watcher->position = before;
+        batch->complete_bytes = 0;
+    }
+    batch->events++;
+    return status;
+}
+
+/* Read until the message is full (SR_OK), no work is left (SR_AGAIN), or there is nothing more
+ * (SR_NOT_FOUND). */
+static int read_events(struct batch *batch, struct sr_event_iter *iter, struct sr_err *err)
+{
+    size_t work = SR_READ_BATCH_KEYS;
+    size_t revisions = 0;
+    for (;;) {
+        struct sr_watch_event event;
+        struct sr_event_position before = sr_event_position(iter);
+        int status = sr_event_iter_next(iter, &work, &event, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        if (!watcher_wants(batch->watcher, &event)) {
+            continue;
+        }
+        if (event.revision != batch->revision) {
+            batch->complete_bytes = batch->body.size;
+            batch->resume = (struct sr_event_position){.revision = event.revision};
+            if (revisions++ == REVISIONS_MAX || batch->complete_bytes >= BATCH_BYTES) {
+                return SR_OK;
+            }
+            batch->revision = event.revision;
+        }
+        status = add_event(batch, iter, before, err);
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+}
+
+/* ---- What becomes of a slice ---- */
+
+/* Keep what there is of a revision, and go on with it in the next turn. */
+static void save_partial(struct batch *batch, struct sr_event_position next)
+{
+    struct api_watches *watches = batch->watches;
+    struct watcher *watcher = batch->watcher;
+    if (batch->body.size > SR_RESPONSE_BYTES_MAX ||
+        batch->body.size > sr_budget(SR_BUDGET_RESPONSES)) {
+        watcher_abort(watches, watcher, 0,
+                      "strongroom: one revision has more events than a message can hold: "
+                      "ask for fragments");
+        return;
+    }
+    sr_list_remove(&watcher->link);
+    if (watches->long_read.watcher != NULL && watches->long_read.watcher != watcher) {
+        sr_list_append(&watches->stalled, &watcher->link);
+        return;
+    }
+    if (!sr_call_reserve(watcher->stream->stream.call, batch->body.size)) {
+        watch_block(watches, watcher->stream); /* until others need less memory */
+        watcher_set_unsynced(watches, watcher);
+        return;
+    }
+    sr_list_append(&watches->unsynced, &watcher->link);
+    watches->long_read.watcher = watcher;
+    watches->long_read.body = batch->body;
+    watches->long_read.next = next;
+    batch->body = (struct sr_buf){0};
+}
+
+static void finish_batch(struct batch *batch, int status, struct sr_event_position next)
+{
+    struct api_watches *watches = batch->watches;
+    struct watcher *watcher = batch->watcher;
+    if (status == SR_NOT_FOUND || (status == SR_AGAIN && next.revision > batch->revision)) {
+        batch->complete_bytes = batch->body.size;
+        batch->resume = next;
+    }
+    if (batch->complete_bytes == 0 && batch->body.size > 0) {
+        save_partial(batch, next);
+        return;
+    }
+    if (batch->complete_bytes > 0 && !send_events(batch, batch->complete_bytes, false)) {
+        watcher_set_unsynced(watches, watcher); /* it waits for its client */
+        return;
+    }
+    watcher->position = batch->resume;
+    if (watcher->position.revision > batch->view_revision) {
+        watcher_set_live(watches, watcher, batch->view_revision);
+    } else {
+        watcher_set_unsynced(watches, watcher); /* its next turn comes after those of the others */
+    }
+}
+
+void watch_history_read(struct api_watches *watches, struct sr_view *view)
+{
+    struct watcher *watcher = sr_container(watches->unsynced.next, struct watcher, link);
+    if (watch_is_blocked(watcher->stream, watcher)) {
+        watcher_set_unsynced(watches, watcher);
+        return;
+    }
+    if (watcher->position.revision < sr_view_compact_revision(view)) {
+        watcher_abort(watches, watcher, sr_view_compact_revision(view), "");
+        return;
+    }
+    struct batch batch = {.watches = watches,
+                          .watcher = watcher,
+                          .view_revision = sr_view_revision(view),
+                          .resume = watcher->position};
+    struct sr_event_position next = watcher->position;
+    if (watches->long_read.watcher == watcher) {
+        batch.body = watches->long_read.body;
+        watches->long_read.body = (struct sr_buf){0};
+        next = watches->long_read.next;
+        batch.revision = next.revision;
+    }
+    struct sr_err err = {0};
+    const struct sr_interval interval = watch_set_interval(watcher->set);
+    struct sr_event_iter *iter = sr_event_iter_open(view, next, &interval);
+    int status = read_events(&batch, iter, &err);
+    next = sr_event_position(iter);
+    sr_event_iter_close(iter);
+    if (status == SR_OK || status == SR_AGAIN || status == SR_NOT_FOUND) {
+        finish_batch(&batch, status, next);
+    } else if (status == SR_LIMIT) {
+        watcher_set_unsynced(watches, watcher); /* it waits for its client */
+    } else {
+        sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);
+        sr_list_remove(&watcher->link); /* no further turn: the next tick ends all calls */
+        sr_list_append(&watches->stalled, &watcher->link);
+    }
+    sr_buf_wipe(&batch.body);
+}

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Watchers, and how they go from one state to another (watch_internal.h).
+ */
+#include "node/api/watch/watch_internal.h"
+
+static struct sr_watch_metrics *metrics_of(const struct api_watches *watches)
+{
+    return watches->api->env->watch_metrics;
+}
+
+/* ---- From one state to another ---- */
+
+void watcher_unlink(struct api_watches *watches, struct watcher *watcher)
+{
+    sr_list_remove(&watcher->link);
+    if (watcher->state == WATCHER_LIVE) {
+        watches->live_count--;
+    } else if (watcher->state != WATCHER_ABORTED) {
+        sr_gauge_add(&metrics_of(watches)->slow, -1);
+    }
+    watch_history_discard(watches, watcher);
+}
+
+/* @watcher was in no state before. */
+static void enter_state(struct api_watches *watches, struct watcher *watcher,
+                        enum watcher_state state)
+{
+    watcher->state = state;
+    if (state == WATCHER_UNSYNCED) {
+        sr_list_append(&watches->unsynced, &watcher->link);
+        api_schedule_poll(watches->api);
+    } else if (state == WATCHER_WAITING) {
+        sr_list_append(&watcher->stream->waiting, &watcher->link);
+    }
+    if (state == WATCHER_UNSYNCED || state == WATCHER_WAITING) {
+        sr_gauge_add(&metrics_of(watches)->slow, 1);
+    }
+}
+
+void watcher_set_unsynced(struct api_watches *watches, struct watcher *watcher)
+{
+    watcher_unlink(watches, watcher);
+    watcher->is_future = false;
+    enter_state(watches, watcher,
+                watch_is_blocked(watcher->stream, watcher) ? WATCHER_WAITING : WATCHER_UNSYNCED);
+}
+
+/* @watcher was in no state before, and has had everything up to @revision. The store may be further
+ * by now: the live reader must not start there, since other watchers join it from the same view. */
+static void enter_live(struct api_watches *watches, struct watcher *watcher, int64_t revision)
+{
+    watcher->state = WATCHER_LIVE;
+    sr_list_append(&watcher->set->live, &watcher->link);
+    if (watches->live_count++ == 0) {
+        watches->next = (struct sr_event_position){.revision = revision + 1};
+        watches->is_long = false;
+        watches->has_new_events = true;
+        api_schedule_poll(watches->api);
+    }
+}
+
+void watcher_set_live(struct api_watches *watches, struct watcher *watcher, int64_t revision)
+{
+    watcher_unlink(watches, watcher);
+    enter_live(watches, watcher, revision);
+}
+
+void watcher_abort(struct api_watches *watches, struct watcher *watcher, int64_t compact_revision,
+                   const char *reason)
+{
+    struct watch_stream *stream = watcher->stream;
+    Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
+    response.watch_id = watcher->id;
+    response.canceled = true;
+    response.compact_revision = compact_revision;
+    response.cancel_reason = api_unconst(reason);
+    if (!watch_send(watches, stream, 0, &response)) {
+        watcher_set_unsynced(watches, watcher); /* it waits, and will be told later */
+        return;
+    }
+    if (stream->fragmenting == watcher) {
+        stream->fragmenting = NULL;
+    }
+    watcher_unlink(watches, watcher);
+    watcher->state = WATCHER_ABORTED;
+    sr_count(&metrics_of(watches)->canceled, 1);
+}
+
+/* ---- Watchers ---- */
+
+static uint64_t hash_of(const struct api_watches *watches, const struct watch_stream *stream,
+                        int64_t id)
+{
+    const struct {
+        const struct watch_stream *stream;
+        int64_t id;
+    } name = {stream, id};
+    return sr_siphash(watches->index.hash_key,
+                      (struct sr_bytes){(const uint8_t *)&name, sizeof(name)});
+}
+
+struct watcher *watcher_find(const struct api_watches *watches, const struct watch_stream *stream,
+                             int64_t id)
+{
+    struct sr_hashmap_item *item = sr_hashmap_first(&watches->by_id, hash_of(watches, stream, id));
+    for (; item != NULL; item = sr_hashmap_next(item)) {
+        struct watcher *watcher = sr_container(item, struct watcher, by_id);
+        if (watcher->stream == stream && watcher->id == id) {
+            return watcher;
+        }
+    }
+    return NULL;
+}
+
+/* Count @watcher, with @sign 1, or stop counting it, with -1. */
+static void count_watcher(struct api_watches *watches, const struct watcher *watcher, int sign)
+{
+    struct sr_interval interval = watch_set_interval(watcher->set);
+    sr_gauge_add(&metrics_of(watches)->watchers, sign);
+    sr_gauge_add(&metrics_of(watches)->key_bytes,
+                 sign * (int64_t)(interval.begin.size + interval.end.size));
+}
+
+void watcher_add(struct api_watches *watches, struct watch_stream *stream, int64_t id,
+                 const Etcdserverpb__WatchCreateRequest *request,
+                 const struct sr_interval *interval, int64_t published)
+{
+    struct watcher *watcher = sr_zalloc(sizeof(*watcher));
+    int64_t start = request->start_revision;
+    watcher->stream = stream;
+    watcher->id = id;
+    watcher->position.revision = start == 0 ? published + 1 : start;
+    watcher->is_future = start > published;
+    watcher->with_previous = request->prev_kv;
+    watcher->fragments = request->fragment;
+    watcher->progress_notify = request->progress_notify;
+    watcher->was_idle = true;
+    for (size_t i = 0; i < request->n_filters; i++) {
+        watcher->no_puts |=
+            request->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
+        watcher->no_deletes |=
+            request->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE;
+    }
+    sr_list_init(&watcher->link);
+    sr_list_init(&watcher->stream_link);
+    sr_list_append(&stream->watchers, &watcher->stream_link);
+    watcher->by_id.hash = hash_of(watches, stream, id);
+    sr_hashmap_add(&watches->by_id, &watcher->by_id);
+    watcher->set = watch_index_get(&watches->index, interval);
+    count_watcher(watches, watcher, 1);
+    if (watcher->position.revision > published) {
+        enter_live(watches, watcher, published);
+    } else {
+        enter_state(watches, watcher, WATCHER_UNSYNCED);
+    }
+}
+
+void watcher_free(struct api_watches *watches, struct watcher *watcher)
+{
+    if (watcher->stream->fragmenting == watcher) {
+        watcher->stream->fragmenting = NULL;
+    }
+    watcher_unlink(watches, watcher);
+    sr_list_remove(&watcher->stream_link);
+    sr_hashmap_remove(&watches->by_id, &watcher->by_id);
+    count_watcher(watches, watcher, -1);
+    watch_index_release(&watches->index, watcher->set);
+    sr_free(watcher);
+}

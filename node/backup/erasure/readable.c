@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The expiry of a backup is the latest date at which a rule of retention.h or its lock keeps it,
+ * provided that backups continue on schedule and pass their restore tests.
+ */
+#include "node/backup/erasure/readable.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/encryption/archive_key.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+enum period { DAY, MONTH, YEAR, PERIODS };
+
+static uint64_t later(uint64_t one, uint64_t other)
+{
+    return one > other ? one : other;
+}
+
+/* The start of the period that comes @count after that of @time_ms. */
+static uint64_t period_start(enum period period, uint64_t time_ms, unsigned count)
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm date;
+    sr_check(gmtime_r(&seconds, &date) != NULL);
+    struct tm start = {.tm_year = date.tm_year + (period == YEAR ? (int)count : 0),
+                       .tm_mon =
+                           period == YEAR ? 0 : date.tm_mon + (period == MONTH ? (int)count : 0),
+                       .tm_mday = period == DAY ? date.tm_mday + (int)count : 1};
+    return (uint64_t)timegm(&start) * 1000;
+}
+
+/* The longest time between two full backups. */
+static uint64_t interval_ms(const struct sr_config_backup *config)
+{
+    return config->every_ms > 0 ? config->every_ms : DAY_MS;
+}
+
+/* Until when a restore to a point in time can need what was written at @time_ms. */
+static uint64_t window_end(const struct sr_config_backup *config, uint64_t time_ms)
+{
+    return time_ms + config->retention.changes_days * DAY_MS + 2 * interval_ms(config);
+}
+
+static const struct sr_config_target *find_target(const struct sr_config_backup *config,
+                                                  const char *name)
+{
+    for (unsigned i = 0; config != NULL && i < config->targets_count; i++) {
+        if (strcmp(config->targets[i].name, name) == 0) {
+            return &config->targets[i];
+        }
+    }
+    return NULL;
+}
+
+/* @successor_ms: the date of the next tested backup at the target; 0: there is none. */
+static uint64_t expiry(const struct sr_config_backup *config, const Strongroom__BackupEntry *entry,
+                       uint64_t successor_ms)
+{
+    const unsigned counts[PERIODS] = {config->retention.daily, config->retention.monthly,
+                                      config->retention.yearly};
+    uint64_t until_ms = later(entry->locked_until_ms, window_end(config, entry->started_ms));
+    until_ms = later(until_ms, entry->started_ms + config->retention.last * interval_ms(config));
+    for (enum period period = DAY; period < PERIODS; period++) {
+        if (successor_ms == 0 || successor_ms >= period_start(period, entry->started_ms, 1)) {
+            until_ms = later(until_ms, period_start(period, entry->started_ms, counts[period]) +
+                                           interval_ms(config));
+        }
+    }
+    return until_ms;
+}
+
+static uint64_t successor_of(const Strongroom__BackupCatalog *catalog, size_t position)
+{
+    const char *target = catalog->entry[position]->target;
+    for (size_t i = position + 1;
+         i < catalog->n_entry && strcmp(catalog->entry[i]->target, target) == 0; i++) {
+        if (catalog->entry[i]->test_passed && catalog->entry[i]->missing_ms == 0) {
+            return catalog->entry[i]->started_ms;
+        }
+    }
+    return 0;
+}
+
+static void add(struct sr_readable_backups *readable, Strongroom__V1__ReadableBackup backup)
+{
+    if (readable->count < SR_READABLE_BACKUPS_MAX) {
+        readable->items[readable->count] = backup;
+        readable->list[readable->count] = &readable->items[readable->count];
+        readable->count++;
+    }
+}
+
+/* Locked backups can outlive their catalog entries, so the lock period counts even without any. */
+static void add_incremental(struct sr_readable_backups *readable,
+                            const struct sr_config_backup *config,
+                            const Strongroom__BackupChain *chain,
+                            const Strongroom__LegacyErasure *erasure, uint64_t now_ms)
+{
+    const struct sr_config_target *target = find_target(config, chain->target);
+    Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
+    uint64_t locked_ms = target == NULL || target->lock_days == 0
+                             ? 0
+                             : erasure->time_ms + (target->lock_days + 1) * DAY_MS;
+    backup.target = chain->target;
+    backup.revision = erasure->revision;
+    backup.expires_ms = target == NULL ? 0 : later(locked_ms, window_end(config, erasure->time_ms));
+    if ((chain->objects > 0 && chain->since_revision < erasure->revision) || locked_ms > now_ms) {
+        add(readable, backup);
+    }
+}
+
+struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
+                                                const Strongroom__BackupCatalog *catalog,
+                                                const Strongroom__LegacyErasure *erasure,
+                                                uint64_t now_ms)
+{
+    struct sr_readable_backups *readable = sr_alloc(sizeof(*readable));
+    readable->count = 0;
+    if (erasure == NULL || erasure->index == 0) {
+        return readable;
+    }
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
+        if (entry->index >= erasure->index) {
+            continue;
+        }
+        backup.target = entry->target;
+        backup.sequence = entry->sequence;
+        backup.revision = entry->revision;
+        if (find_target(config, entry->target) != NULL) {
+            backup.expires_ms = expiry(config, entry, successor_of(catalog, i));
+        }
+        add(readable, backup);
+    }
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        if (catalog->chain[i]->kind != SR_ARCHIVE_FULL) {
+            add_incremental(readable, config, catalog->chain[i], erasure, now_ms);
+        }
+    }
+    return readable;
+}

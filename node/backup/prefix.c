@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds out who owns what is at a target. A manifest shows it by its signature, and an archive
+ * without a manifest by the key that encrypted it.
+ */
+#include "node/backup/prefix.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "storage/encryption/signed.h"
+
+/* ---- One ---- */
+
+int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
+                         const Strongroom__BackupCatalog *catalog, const char *target_name,
+                         enum sr_owner *ret, struct sr_err *err)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_manifest *manifest = NULL;
+    struct sr_err ignored = {0};
+    uint8_t *data = NULL;
+    size_t size = 0;
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, name);
+    const struct sr_manifest_expect expect = {
+        .name = name, .cluster_id = parts->cluster_id, .target = target_name};
+    int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
+    *ret = status == SR_NOT_FOUND ? SR_OWNER_NONE : SR_OWNER_FOREIGN;
+    if (status == SR_OK &&
+        sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
+        sr_backup_is_own_signer(catalog, manifest->public_key)) {
+        *ret = SR_OWNER_SELF;
+    }
+    sr_manifest_free(manifest);
+    sr_free(data);
+    /* If we may not read it, it is somebody else's. */
+    return status == SR_NOT_FOUND || status == SR_REJECTED || status == SR_LIMIT || status == SR_IO
+               ? SR_OK
+               : status;
+}
+
+struct head {
+    uint8_t data[SR_ARCHIVE_HEAD_BYTES];
+    size_t size;
+};
+
+static int append_head(void *arg, const void *data, size_t size, struct sr_err *err)
+{
+    struct head *head = arg;
+    if (size > sizeof(head->data) - head->size) {
+        return sr_err_set(err, SR_LIMIT, "more than was asked for");
+    }
+    memcpy(head->data + head->size, data, size);
+    head->size += size;
+    return SR_OK;
+}
+
+bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
+                              const Strongroom__BackupCatalog *catalog)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_err ignored = {0};
+    struct head head = {0};
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_ARCHIVE, name);
+    int status = sr_target_get(target, name, 0, sizeof(head.data), append_head, &head, &ignored);
+    return status == SR_OK &&
+           sr_backup_is_own_archive(catalog, (struct sr_bytes){head.data, head.size});
+}
+
+/* ---- The result of a restore test ---- */
+
+#define TESTERS_MAX (1 + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
+
+/* Who may sign results: the cluster, with its current and former keys, and machines with one of its
+ * recovery keys. */
+static size_t list_tester_keys(const Strongroom__BackupCatalog *catalog,
+                               const struct sr_backup_context *context,
+                               uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES])
+{
+    size_t count = 0;
+    memcpy(keys[count++], catalog->public_key.data, SR_SIGNING_BYTES);
+    for (size_t i = 0; i < catalog->n_retired_keys; i++) {
+        memcpy(keys[count++], catalog->retired_keys[i]->public_key.data, SR_SIGNING_BYTES);
+    }
+    for (size_t i = 0; i < context->recovery_count; i++) {
+        memcpy(keys[count++], context->recovery[i].signing_key, SR_SIGNING_BYTES);
+    }
+    return count;
+}
+
+bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_object_parts *parts,
+                                  const Strongroom__BackupCatalog *catalog,
+                                  const struct sr_backup_context *context)
+{
+    uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES];
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    Strongroom__RestoreTestResult *result = NULL;
+    struct sr_err ignored = {0};
+    uint8_t *data = NULL;
+    size_t size = 0;
+    size_t count = list_tester_keys(catalog, context, keys);
+    sr_test_result_name(parts->cluster_id, parts->sequence, name);
+    bool is_own =
+        sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) == SR_OK &&
+        sr_test_result_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &result,
+                            &ignored) == SR_OK;
+    strongroom__restore_test_result__free_unpacked(result, NULL);
+    sr_free(data);
+    return is_own;
+}
+
+/* ---- All ---- */
+
+#define SCANNED_MAX 1024
+
+struct scan {
+    struct sr_prefix_contents *found;
+    struct sr_object_parts last;
+    struct sr_object_parts list[SCANNED_MAX]; /* the newest manifests, as a ring */
+    size_t count;
+};
+
+static int scan_object(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct scan *scan = arg;
+    struct sr_object_parts parts;
+    (void)err;
+    if (sr_object_parse(object->name, &parts)) {
+        scan->found->highest =
+            parts.sequence > scan->found->highest ? parts.sequence : scan->found->highest;
+        scan->last = parts;
+        if (parts.type == SR_OBJECT_MANIFEST) {
+            scan->list[scan->count++ % SCANNED_MAX] = parts;
+        }
+    }
+    return SR_OK;
+}
+
+/* Whether the newest changes at @prefix_id are somebody else's. They may outlive their full
+ * backups. */
+static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
+                                   const Strongroom__BackupCatalog *catalog, bool *ret_foreign,
+                                   struct sr_err *err)
+{
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_prefix_contents found = {0};
+    struct scan *scan = sr_zalloc(sizeof(*scan));
+    scan->found = &found;
+    sr_object_prefix(prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
+    int status = sr_target_list(target, prefix, scan_object, scan, err);
+    if (status == SR_OK && scan->count > 0) {
+        enum sr_owner owner = SR_OWNER_NONE;
+        status = sr_prefix_find_owner(target, &scan->list[(scan->count - 1) % SCANNED_MAX], catalog,
+                                      NULL, &owner, err);
+        *ret_foreign = owner == SR_OWNER_FOREIGN;
+    }
+    sr_free(scan);
+    return status;
+}
+
+/* Full backups are checked. The incremental ones belong to the same owner, and are looked at when
+ * there is no full one. */
+int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
+                   const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,
+                   struct sr_err *err)
+{
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    struct scan *scan = sr_zalloc(sizeof(*scan));
+    *ret = (struct sr_prefix_contents){0};
+    scan->found = ret;
+    sr_object_prefix(prefix_id, kind, prefix);
+    int status = sr_target_list(target, prefix, scan_object, scan, err);
+    size_t count = scan->count < SCANNED_MAX ? scan->count : SCANNED_MAX;
+    for (size_t i = 0; status == SR_OK && kind == SR_ARCHIVE_FULL && !ret->has_foreign && i < count;
+         i++) {
+        enum sr_owner owner = SR_OWNER_NONE;
+        status = sr_prefix_find_owner(target, &scan->list[i], catalog, NULL, &owner, err);
+        ret->has_foreign = owner == SR_OWNER_FOREIGN;
+    }
+    if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
+        /* Somebody has begun to make backups here, perhaps just now. */
+        ret->has_foreign = !sr_prefix_is_own_archive(target, &scan->last, catalog);
+    }
+    if (status == SR_OK && kind == SR_ARCHIVE_FULL && ret->highest == 0) {
+        status = check_incremental_owner(target, prefix_id, catalog, &ret->has_foreign, err);
+    }
+    sr_free(scan);
+    return status;
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides where a new chain goes, and with which sequence it begins (prefix.h). The member with the
+ * claim finds it out, and writes it into the catalogue, so that it stays the same for all members.
+ */
+#include <inttypes.h>
+
+#include "base/log.h"
+#include "node/backup/job_internal.h"
+#include "node/backup/prefix.h"
+#include "proto/level.h"
+#include "storage/encryption/aead.h"
+
+bool job_has_feature_level(const struct sr_backup_job *job, unsigned level)
+{
+    const struct sr_backup_env *env = &job->context->env;
+    return env->feature_level(env->arg) >= level;
+}
+
+static int propose_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
+                          uint64_t prefix_id, uint64_t after, struct sr_err *err)
+{
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupSetPrefix request = STRONGROOM__BACKUP_SET_PREFIX__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX;
+    change.set_prefix = &request;
+    request.number = claim->number;
+    request.prefix_id = prefix_id;
+    request.after_sequence = after;
+    enum sr_api_error error = job_propose(job, &change);
+    return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
+}
+
+/* Move the chain to a place of its own, under a random id that nobody else has. */
+static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
+                             uint64_t foreign_id, struct sr_err *err)
+{
+    uint64_t prefix_id = 0;
+    if (!job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
+        return sr_err_set(err, SR_REJECTED,
+                          "what another key has signed lies at %016" PRIx64 ", and not all members "
+                          "know how to ship beside it: upgrade them",
+                          foreign_id);
+    }
+    sr_random_bytes(&prefix_id, sizeof(prefix_id));
+    prefix_id |= 1;
+    int status = propose_prefix(job, claim, prefix_id, 0, err);
+    if (status == SR_OK) {
+        sr_log(SR_LOG_WARN, "offsite",
+               "another cluster has shipped there: this one ships beside it",
+               "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id,
+               prefix_id);
+    }
+    return status;
+}
+
+int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+                      const Strongroom__BackupClaim *claim, struct sr_err *err)
+{
+    const char *name = job->config->name;
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);
+    uint64_t prefix_id = sr_backup_prefix_id(catalog, name, job->context->cluster_id);
+    struct sr_prefix_contents found = {0};
+    if (chain == NULL || chain->last_sequence != 0 || chain->prefix_id != 0) {
+        return SR_OK;
+    }
+    int status = sr_prefix_scan(job->target, prefix_id, job->kind, catalog, &found, err);
+    if (status == SR_OK && found.has_foreign) {
+        status = choose_new_prefix(job, claim, prefix_id, err);
+    } else if (status == SR_OK && job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
+        status = propose_prefix(job, claim, prefix_id, found.highest, err);
+    }
+    return status;
+}

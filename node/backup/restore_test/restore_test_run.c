@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs one restore test, and publishes its result:
+ *
+ *   test (storage/backup/restore/restore_test.h) ──► proof beside the manifest ──► catalogue
+ *     └──► could not run: try again later
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "node/backup/restore_test/restore_tests_internal.h"
+#include "storage/backup/restore/restore_test.h"
+
+#define SHIFT_MAX 6
+
+/* ---- Failing ---- */
+
+static enum sr_restore_test_reason reason_of(int status)
+{
+    switch (status) {
+    case SR_NETWORK:
+        return SR_RESTORE_TEST_NETWORK;
+    case SR_TIMEOUT:
+        return SR_RESTORE_TEST_TIMEOUT;
+    case SR_AGAIN:
+        return SR_RESTORE_TEST_OVERLOADED;
+    case SR_REJECTED:
+        return SR_RESTORE_TEST_REJECTED;
+    case SR_NOT_FOUND:
+        return SR_RESTORE_TEST_NOT_FOUND;
+    case SR_NO_SPACE:
+    case SR_IO:
+        return SR_RESTORE_TEST_DISK;
+    default:
+        return SR_RESTORE_TEST_OTHER;
+    }
+}
+
+/* Wait before the next attempt, longer each time. */
+static void back_off(struct restore_test_job *job)
+{
+    const struct sr_restore_tests_options *options = &job->tests->options;
+    uint64_t wait_ns = options->config->claim_timeout_ms * UINT64_C(1000000);
+    job->not_before_ns =
+        options->env.monotonic_ns(options->env.arg) + (wait_ns << job->consecutive_failures);
+    job->consecutive_failures += job->consecutive_failures < SHIFT_MAX ? 1 : 0;
+}
+
+/* The test could not run. */
+static void postpone(struct restore_test_job *job, enum sr_restore_test_reason reason,
+                     const char *text)
+{
+    back_off(job);
+    sr_count(&job->metrics.failed[reason], 1);
+    sr_log(SR_LOG_WARN, "offsite", "a drill could not be made",
+           "target=%s sequence=%" PRIu64 " class=%s reason=\"%s\"", job->config->name,
+           job->seen_sequence, sr_restore_test_reason_text(reason), text);
+}
+
+/* ---- The result ---- */
+
+static void publish_result(struct restore_test_job *job, const Strongroom__BackupEntry *entry,
+                           const struct sr_restore_test_result *result)
+{
+    const Strongroom__RestoreTestResult *body = &result->body;
+    struct sr_err err = {0};
+    Strongroom__BackupRestoreTest outcome = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
+    if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
+        !atomic_load(&job->tests->stopping)) {
+        sr_count(&job->metrics.failed[SR_RESTORE_TEST_RESULT_UPLOAD], 1);
+        sr_log(SR_LOG_WARN, "offsite", "the result of a drill cannot be put, ignoring",
+               "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
+               err.text);
+    }
+    outcome.target = job->config->name;
+    outcome.sequence = entry->sequence;
+    outcome.archive_id = entry->archive_id;
+    outcome.now_ms = body->finished_ms;
+    outcome.duration_ms =
+        body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0;
+    outcome.success = body->success;
+    outcome.reason = body->reason;
+    if (restore_test_publish(job, &outcome)) {
+        job->consecutive_failures = 0;
+    } else {
+        back_off(job); /* the next attempt reads the proof, if it was stored */
+    }
+}
+
+static void log_result(struct restore_test_job *job, const struct sr_restore_test_result *result)
+{
+    const Strongroom__RestoreTestResult *body = &result->body;
+    sr_count(&job->metrics.fetched_bytes, body->bytes);
+    if (body->success) {
+        sr_count(&job->metrics.passed, 1);
+        sr_log(SR_LOG_INFO, "offsite", "a drill restored a snapshot",
+               "target=%s sequence=%" PRIu64 " revision=%" PRId64 " versions=%" PRIu64
+               " bytes=%" PRIu64 " duration_ms=%" PRIu64,
+               job->config->name, body->sequence, body->revision, result->versions, body->bytes,
+               body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0);
+    } else {
+        sr_count(&job->metrics.failed[SR_RESTORE_TEST_BAD], 1);
+        sr_log(SR_LOG_ERROR, "offsite", "a snapshot cannot be restored",
+               "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, body->sequence,
+               body->reason);
+    }
+}
+
+/* ---- All of it ---- */
+
+static int test_backup(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                       const Strongroom__BackupEntry *entry, struct sr_restore_test_result **ret,
+                       struct sr_err *err)
+{
+    const struct sr_restore_tests *tests = job->tests;
+    const struct sr_restore_tests_options *options = &tests->options;
+    struct sr_backup_secret *secret = NULL;
+    int status = sr_store_backup_secret(options->store, &secret, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_restore_test_options test_options = {
+        .target = job->target,
+        .cluster_id = job->prefix_id,
+        .target_name = job->config->name,
+        .public_key = catalog->public_key.data,
+        .sequence = entry->sequence,
+        .archive_id = entry->archive_id.data,
+        .manifest_sha256 = entry->manifest_sha256.data,
+        .keys = {.secret = secret},
+        .subjects = {.target = job->subject_keys},
+        .work = tests->path,
+        .disk_reserve_bytes = options->disk_reserve_bytes,
+        .state_bytes = (uint64_t)sr_gauge_read(&sr_store_metrics(options->store)->in_use_bytes),
+        .signing_seed = secret->signing_seed,
+        .tester = options->member_name,
+        .wall_ms = options->env.wall_ms,
+        .arg = options->env.arg,
+        .stop = &tests->stopping,
+    };
+    status = sr_restore_test(&test_options, ret, err);
+    sr_backup_secret_free(secret);
+    return status;
+}
+
+/* Whether the target is about to lose an erased key. A test would bring that back to this node. */
+static bool is_erasing(const struct restore_test_job *job)
+{
+    Strongroom__ErasureState *catalog = sr_store_erasure(job->tests->options.store);
+    const Strongroom__ErasureTarget *target = sr_erasure_target(catalog, job->config->name);
+    bool erasing = target->destroyed < catalog->erasures && target->error[0] == 0;
+    sr_erasure_free(catalog);
+    return erasing;
+}
+
+void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                      const Strongroom__BackupEntry *entry)
+{
+    struct sr_err err = {0};
+    struct sr_restore_test_result *result = NULL;
+    if (restore_test_import(job, catalog, entry)) {
+        return;
+    }
+    struct sr_subjects *subjects = sr_store_subjects(job->tests->options.store);
+    sr_subjects_export_begin(subjects);
+    if (is_erasing(job)) {
+        sr_subjects_export_end(subjects);
+        return;
+    }
+    sr_gauge_set(&job->metrics.in_progress, 1);
+    int status = test_backup(job, catalog, entry, &result, &err);
+    sr_gauge_set(&job->metrics.in_progress, 0);
+    sr_subjects_export_end(subjects);
+    if (status == SR_OK) {
+        log_result(job, result);
+        publish_result(job, entry, result);
+    } else if (!atomic_load(&job->tests->stopping)) {
+        postpone(job, reason_of(status), err.text);
+    }
+    sr_restore_test_result_close(result);
+}

@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides which backup to test, when, and whether this member does it. restore_test_run.c runs the
+ * test, and restore_test_results.c handles results of others.
+ *
+ *     looking ──the newest full backup is new, and ours──► testing ──good or bad──► published
+ *        ▲                                                    │
+ *        └─────────────── could not run: later ◄──────────────┘
+ */
+#include "node/backup/restore_test/restore_tests.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/background.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/tree.h"
+#include "node/backup/restore_test/restore_tests_internal.h"
+#include "storage/encryption/archive_key.h"
+
+#define TICK_MS 500
+/* A multiple of claim_timeout_ms. It is how long the member that made a backup has to begin its
+ * test, besides the time that it takes. Results of others are looked for as often. */
+#define GRACE_FACTOR 10
+
+static uint64_t now_ns(const struct sr_restore_tests *tests)
+{
+    return tests->options.env.monotonic_ns(tests->options.env.arg);
+}
+
+static uint64_t timeout_ns(const struct sr_restore_tests *tests)
+{
+    return tests->options.config->claim_timeout_ms * UINT64_C(1000000);
+}
+
+/* ---- Is a test due, and ours? ---- */
+
+static void track_newest(struct restore_test_job *job, const Strongroom__BackupEntry *newest)
+{
+    if (job->seen_sequence != newest->sequence) {
+        job->seen_sequence = newest->sequence;
+        job->seen_ns = now_ns(job->tests);
+        job->not_before_ns = 0;
+        job->consecutive_failures = 0;
+    }
+}
+
+static bool is_ours(const struct restore_test_job *job, const Strongroom__BackupEntry *newest)
+{
+    return newest->member_id == job->tests->options.member_id;
+}
+
+/* How long to wait until the member that made @newest has tested it. It depends on how long the
+ * backup and the last test took. The leader waits longer, and members do not all begin at the same
+ * moment. */
+static uint64_t grace_period_ns(const struct restore_test_job *job,
+                                const Strongroom__BackupCatalog *catalog,
+                                const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
+{
+    const struct sr_restore_tests_options *options = &job->tests->options;
+    const Strongroom__BackupEntry *tested = sr_backup_newest(catalog, job->config->name, true);
+    uint64_t backed_up_ms =
+        newest->finished_ms > newest->started_ms ? newest->finished_ms - newest->started_ms : 0;
+    uint64_t test_ms = tested == NULL ? 0 : tested->test_duration_ms;
+    uint64_t min_ns = GRACE_FACTOR * timeout_ns(job->tests);
+    uint64_t grace_ns = min_ns + 4 * (backed_up_ms + test_ms) * UINT64_C(1000000);
+    grace_ns += grace_ns / 8 * (options->member_id % 8);
+    return rank == SR_RANK_LEADER ? 2 * grace_ns : grace_ns;
+}
+
+/* Whether enough time has passed since the last test. A test with a time in the future had a wrong
+ * clock and does not count. Otherwise there would be none until that time has come. */
+static bool has_interval_elapsed(const struct restore_test_job *job,
+                                 const Strongroom__BackupCatalog *catalog)
+{
+    const struct sr_restore_tests_options *options = &job->tests->options;
+    uint64_t now_ms = options->env.wall_ms(options->env.arg);
+    uint64_t last_ms = 0;
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        if (strcmp(entry->target, job->config->name) == 0 && entry->tested_ms > last_ms &&
+            entry->tested_ms <= now_ms) {
+            last_ms = entry->tested_ms;
+        }
+    }
+    return last_ms + options->config->drill_every_ms <= now_ms;
+}
+
+static bool is_due(const struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                   const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
+{
+    const struct sr_restore_tests *tests = job->tests;
+    bool is_eligible = is_ours(job, newest) ||
+                       now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
+    return tests->options.config->drill && newest->tested_ms == 0 &&
+           sr_backup_can_decrypt(catalog, newest) && is_eligible &&
+           now_ns(tests) >= job->not_before_ns && has_interval_elapsed(job, catalog);
+}
+
+/* Whether to look for results of other machines. The member that made the last backup does it
+ * often. The others do it now and then, because that member may be gone. */
+static bool are_results_due(const struct restore_test_job *job,
+                            const Strongroom__BackupEntry *newest)
+{
+    uint64_t interval_ns = GRACE_FACTOR * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
+    return job->results_ns == 0 || now_ns(job->tests) - job->results_ns >= interval_ns;
+}
+
+/* ---- A round ---- */
+
+static void poll_target(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
+{
+    const struct sr_restore_tests *tests = job->tests;
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
+    enum sr_backup_rank rank = tests->options.env.rank(tests->options.env.arg);
+    if (newest == NULL || rank == SR_RANK_NONE) {
+        return;
+    }
+    job->prefix_id = sr_backup_prefix_id(catalog, job->config->name, tests->options.cluster_id);
+    track_newest(job, newest);
+    if (are_results_due(job, newest)) {
+        job->results_ns = now_ns(tests);
+        restore_test_import_all(job, catalog);
+    } else if (is_due(job, catalog, newest, rank)) {
+        restore_test_run(job, catalog, newest);
+    }
+}
+
+void sr_restore_tests_step(struct sr_restore_tests *tests)
+{
+    for (unsigned i = 0; i < tests->job_count && !atomic_load(&tests->stopping); i++) {
+        struct sr_err err = {0};
+        Strongroom__BackupCatalog *catalog = NULL;
+        if (sr_store_catalog_epoch(tests->options.store) == 0 ||
+            sr_store_catalog(tests->options.store, &catalog, &err) != SR_OK) {
+            return;
+        }
+        if (catalog->public_key.len == SR_SIGNING_BYTES) {
+            memcpy(tests->tester_keys[0], catalog->public_key.data, SR_SIGNING_BYTES);
+            poll_target(&tests->jobs[i], catalog);
+        }
+        strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    }
+}
+
+/* ---- The thread ---- */
+
+/* Wait for the next round. False: there is none. */
+static bool wait_for_tick(struct sr_restore_tests *tests)
+{
+    uint64_t until_ns = sr_clock_monotonic_ns() + TICK_MS * UINT64_C(1000000);
+    pthread_mutex_lock(&tests->mutex);
+    if (!atomic_load(&tests->stopping) && !tests->woken) {
+        (void)sr_clock_wait(&tests->changed, &tests->mutex, until_ns);
+    }
+    tests->woken = false;
+    pthread_mutex_unlock(&tests->mutex);
+    return !atomic_load(&tests->stopping);
+}
+
+static void *run_tests(void *arg)
+{
+    struct sr_restore_tests *tests = arg;
+    sr_background_thread();
+    while (wait_for_tick(tests)) {
+        sr_restore_tests_step(tests);
+    }
+    return NULL;
+}
+
+void sr_restore_tests_start(struct sr_restore_tests *tests)
+{
+    sr_check(!tests->running);
+    tests->running = true;
+    sr_check(pthread_create(&tests->thread, NULL, run_tests, tests) == 0);
+}
+
+void sr_restore_tests_wake(struct sr_restore_tests *tests)
+{
+    if (tests != NULL) {
+        pthread_mutex_lock(&tests->mutex);
+        tests->woken = true;
+        pthread_cond_broadcast(&tests->changed);
+        pthread_mutex_unlock(&tests->mutex);
+    }
+}
+
+void sr_restore_tests_stop(struct sr_restore_tests *tests)
+{
+    if (tests == NULL || atomic_load(&tests->stopping)) {
+        return;
+    }
+    pthread_mutex_lock(&tests->mutex);
+    atomic_store(&tests->stopping, true);
+    pthread_cond_broadcast(&tests->changed);
+    pthread_mutex_unlock(&tests->mutex);
+    for (unsigned i = 0; i < tests->job_count; i++) {
+        sr_target_cancel(tests->jobs[i].target);
+        if (tests->jobs[i].subject_keys != NULL) {
+            sr_target_cancel(tests->jobs[i].subject_keys);
+        }
+    }
+    if (tests->running) {
+        pthread_join(tests->thread, NULL);
+        tests->running = false;
+    }
+}
+
+/* ---- Open and close ---- */
+
+static int read_keys(struct sr_restore_tests *tests, struct sr_err *err)
+{
+    const struct sr_config_backup *config = tests->options.config;
+    tests->tester_key_count = 1; /* the cluster's key, which the record has */
+    for (unsigned i = 0; i < config->recovery_keys_count; i++) {
+        struct sr_recovery_public key;
+        int status = sr_recovery_public_read(config->recovery_keys[i], &key, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        memcpy(tests->tester_keys[tests->tester_key_count++], key.signing_key, SR_SIGNING_BYTES);
+    }
+    return SR_OK;
+}
+
+static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
+{
+    const struct sr_config_backup *config = tests->options.config;
+    for (unsigned i = 0; i < config->targets_count; i++) {
+        struct restore_test_job *job = &tests->jobs[i];
+        struct sr_target_config target = sr_config_target_of(config, &config->targets[i]);
+        *job = (struct restore_test_job){.tests = tests, .config = &config->targets[i]};
+        int status = sr_target_open(&target, &job->target, err);
+        if (status == SR_OK) {
+            status = sr_config_open_subject_keys(config, job->config, &job->subject_keys, err);
+        }
+        if (status != SR_OK) {
+            sr_target_close(job->target);
+            sr_err_prefix(err, "offsite target %s", job->config->name);
+            return status;
+        }
+        tests->job_count++;
+    }
+    return SR_OK;
+}
+
+static int prepare(struct sr_restore_tests *tests, struct sr_err *err)
+{
+    const struct sr_restore_tests_options *options = &tests->options;
+    if (snprintf(tests->path, sizeof(tests->path), "%s/drill", options->data_dir) >=
+        (int)sizeof(tests->path)) {
+        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
+    }
+    int status = options->is_successor ? SR_OK : sr_tree_remove(tests->path, err);
+    if (status == SR_OK) {
+        status = read_keys(tests, err);
+    }
+    return status == SR_OK ? open_jobs(tests, err) : status;
+}
+
+int sr_restore_tests_open(const struct sr_restore_tests_options *options,
+                          struct sr_restore_tests **ret, struct sr_err *err)
+{
+    struct sr_restore_tests *tests = sr_zalloc(sizeof(*tests));
+    pthread_condattr_t attributes;
+    sr_check(pthread_condattr_init(&attributes) == 0);
+    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
+    sr_check(pthread_cond_init(&tests->changed, &attributes) == 0);
+    pthread_condattr_destroy(&attributes);
+    pthread_mutex_init(&tests->mutex, NULL);
+    tests->options = *options;
+    int status = prepare(tests, err);
+    if (status != SR_OK) {
+        sr_restore_tests_free(tests);
+        return status;
+    }
+    *ret = tests;
+    return SR_OK;
+}
+
+void sr_restore_tests_retire(struct sr_restore_tests *tests)
+{
+    for (unsigned i = 0; i < tests->job_count; i++) {
+        sr_target_close(tests->jobs[i].subject_keys);
+        tests->jobs[i].subject_keys = NULL;
+        sr_target_close(tests->jobs[i].target);
+        tests->jobs[i].target = NULL;
+    }
+}
+
+void sr_restore_tests_free(struct sr_restore_tests *tests)
+{
+    if (tests == NULL) {
+        return;
+    }
+    sr_restore_tests_stop(tests);
+    sr_restore_tests_retire(tests);
+    pthread_cond_destroy(&tests->changed);
+    pthread_mutex_destroy(&tests->mutex);
+    sr_free(tests);
+}
+
+/* ---- Any thread ---- */
+
+void sr_restore_tests_view(const struct sr_restore_tests *tests,
+                           struct sr_backup_scheduler_view *view)
+{
+    for (unsigned i = 0; tests != NULL && i < tests->job_count && i < view->count; i++) {
+        view->targets[i].tests = &tests->jobs[i].metrics;
+    }
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the source files of the restore tests share.
+ *
+ *   restore_tests.c         decides what to test, when, and who does it
+ *   restore_test_run.c      runs a test
+ *   restore_test_results.c  enters results into the catalogue
+ */
+#ifndef SR_NODE_BACKUP_RESTORE_TEST_RESTORE_TESTS_INTERNAL_H
+#define SR_NODE_BACKUP_RESTORE_TEST_RESTORE_TESTS_INTERNAL_H
+
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "node/backup/restore_test/restore_tests.h"
+#include "storage/backup/manifest.h"
+
+/* One target. */
+struct restore_test_job {
+    struct sr_restore_tests *tests;
+    const struct sr_config_target *config;
+    struct sr_target *target;
+    struct sr_target *subject_keys; /* NULL: they are at the target */
+    uint64_t prefix_id;             /* the cluster id in the names there */
+    struct sr_restore_test_metrics metrics;
+    uint64_t seen_sequence; /* the newest snapshot, */
+    uint64_t seen_ns;       /* and since when this node has known it */
+    uint64_t not_before_ns; /* after a failure */
+    unsigned consecutive_failures;
+    uint64_t results_ns; /* when results were last read; 0: never */
+};
+
+struct sr_restore_tests {
+    struct sr_restore_tests_options options;
+    uint8_t tester_keys[SR_RECOVERY_KEYS_MAX + 1][SR_SIGNING_BYTES]; /* first the cluster's */
+    size_t tester_key_count;
+    char path[PATH_MAX]; /* of the scratch directory */
+    struct restore_test_job jobs[SR_BACKUP_TARGETS_MAX];
+    unsigned job_count;
+    atomic_bool stopping;
+    bool running;
+    pthread_t thread;
+    pthread_mutex_t mutex;
+    pthread_cond_t changed; /* signals stopping and woken */
+    bool woken;
+};
+
+/* restore_test_run.c: test @entry, the newest full backup of its target, and publish the result. If
+ * the test could not run, @job says when to try again. */
+void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                      const Strongroom__BackupEntry *entry);
+
+/* restore_test_results.c: if the target has a result for @entry that is newer than what is known,
+ * enter it into the catalogue. Returns whether it did. */
+bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                         const Strongroom__BackupEntry *entry);
+/* Do this for all full backups of the target that may have a new result. */
+void restore_test_import_all(struct restore_test_job *job,
+                             const Strongroom__BackupCatalog *catalog);
+
+/* Propose @outcome until the cluster has decided. False: it was refused, or the outcome is not
+ * known. */
+bool restore_test_publish(struct restore_test_job *job,
+                          const Strongroom__BackupRestoreTest *outcome);
+
+#endif

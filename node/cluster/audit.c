@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A proposal that fails is made again in the next round.
+ */
+#include "node/cluster/audit.h"
+
+#include "base/checked_clock.h"
+#include "base/clock.h"
+#include "storage/audit/block.h"
+#include "storage/encryption/aead.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/cluster/cluster.h"
+
+#define TIMEOUT_MS 2000
+
+Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
+{
+    Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
+    policy.enabled = config->audit.enabled;
+    policy.read_prefixes = config->audit.reads;
+    policy.n_read_prefixes = config->audit.reads_count;
+    policy.retention_ms = config->audit.retention_ms;
+    return policy;
+}
+
+/* The last entry that each target has. Later ones stay, or its backups would have a gap. */
+static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr_store *store)
+{
+    Strongroom__BackupCatalog *state = NULL;
+    uint64_t until = UINT64_MAX;
+    if (sr_store_catalog(store, &state, NULL) != SR_OK) {
+        return 0;
+    }
+    /* The catalogue also knows the targets that only other nodes have. */
+    for (size_t i = 0; i < state->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
+        const char *name =
+            i < state->n_chain ? state->chain[i]->target : config->targets[i - state->n_chain].name;
+        uint64_t backed_up =
+            sr_backup_audit_until(state, name, config == NULL || config->changes_every_ms > 0);
+        until = backed_up < until ? backed_up : until;
+    }
+    strongroom__backup_catalog__free_unpacked(state, NULL);
+    return until;
+}
+
+static bool is_single_member(struct sr_store *store)
+{
+    Strongroom__Membership *state = NULL;
+    bool is_single = sr_store_membership(store, &state, NULL) == SR_OK && state->n_members == 1;
+    strongroom__membership__free_unpacked(state, NULL);
+    return is_single;
+}
+
+void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct sr_store *store,
+                          struct sr_proposer *proposer)
+{
+    Strongroom__V1__AuditState *state = sr_store_audit(store);
+    Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(config);
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
+    struct sr_buf prune_record = {0};
+    struct sr_err err = {0};
+    if (!sr_audit_policy_includes(state->policy, &wanted)) {
+        change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
+        change.extend = &wanted;
+        uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+        sr_random_bytes(random, sizeof(random));
+        change.random = (ProtobufCBinaryData){sizeof(random), random};
+        (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
+    } else if (state->policy->enabled &&
+               (state->expired == 0 || state->expired_by != self || is_single_member(store))) {
+        uint64_t until = backed_up_until(config->offsite, store);
+        until = state->expired > 0 && state->expired < until ? state->expired : until;
+        /* Entries expire by the earliest possible time, and are misdated only beyond the latest. */
+        struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
+        uint64_t retention_ms = state->policy->retention_ms + (now.latest_ms - now.earliest_ms);
+        (void)sr_audit_sign_prune_record(store, now.latest_ms, retention_ms, until, &prune_record,
+                                         &err); /* a damaged store says so itself */
+    }
+    if (prune_record.size > 0) {
+        prune.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};
+        prune.member_id = self;
+        change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE;
+        change.prune = &prune;
+        (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
+    }
+    sr_buf_close(&prune_record);
+    sr_audit_state_free(state);
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A cluster without a backup catalogue gets one, with a first secret. Later, each new cluster
+ * record is checked once: if a member was removed since the secret was drawn, a new secret is
+ * proposed.
+ */
+#include "node/cluster/backup_secret.h"
+
+#include <inttypes.h>
+
+#include "base/log.h"
+#include "base/secret.h"
+#include "proto/level.h"
+#include "storage/state/audit/audit.h"
+#include "storage/state/backup/backups.h"
+
+/* How long to wait after a proposal. */
+#define RETRY_MS        UINT64_C(5000)
+#define LEADER_FIRST_MS 3000
+
+/* Propose @change, whose @slot gets @secret. */
+static enum sr_api_error propose_secret(const struct sr_controller_env *env,
+                                        const struct sr_backup_secret *secret,
+                                        const Strongroom__BackupChange *change,
+                                        ProtobufCBinaryData *slot)
+{
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    sr_backup_secret_pack(secret, packed);
+    *slot = (ProtobufCBinaryData){sizeof(packed), packed};
+    enum sr_api_error error = env->backup(env->arg, change);
+    *slot = (ProtobufCBinaryData){0};
+    sr_secret_wipe(packed, sizeof(packed));
+    return error;
+}
+
+static void log_result(enum sr_api_error error, const char *success_text, const char *failure_text)
+{
+    if (error == SR_API_NONE) {
+        sr_log(SR_LOG_INFO, "steward", success_text, "");
+    } else if (error != SR_API_STOPPED && error != SR_API_BACKUP_LEVEL) {
+        sr_log(SR_LOG_WARN, "steward", failure_text, "reason=\"%s\"", sr_api_error_text(error));
+    }
+}
+
+/* Create the catalogue with a first secret. If two members do, the first one counts. */
+static void create_catalog(const struct sr_controller_env *env)
+{
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupInit init = STRONGROOM__BACKUP_INIT__INIT;
+    struct sr_backup_secret *secret = NULL;
+    enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_INIT;
+    change.init = &init;
+    if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
+        error = propose_secret(env, secret, &change, &init.secret);
+    }
+    sr_backup_secret_free(secret);
+    log_result(error, "off-site record founded", "off-site record not founded");
+}
+
+/* ---- After a removal ---- */
+
+/* Whether libraft's configuration is without all removed members. Until then they still get entries
+ * of the log, and would see a new secret. */
+static bool are_removals_committed(const struct sr_controller_env *env,
+                                   const Strongroom__Membership *membership)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = env->progress(env->arg, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].role != SR_ROLE_NONE &&
+            sr_cluster_has_removed(membership, progress[i].id)) {
+            return false;
+        }
+    }
+    return count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
+}
+
+/* The id that was removed last, if the secret is older than that removal; 0: the secret is good. */
+static uint64_t removal_needing_rotation(struct sr_store *store,
+                                         const Strongroom__Membership *membership)
+{
+    Strongroom__BackupCatalog *catalog = NULL;
+    uint64_t last = membership->n_removed == 0 ? 0 : membership->removed[membership->n_removed - 1];
+    if (last == 0 || sr_store_catalog(store, &catalog, NULL) != SR_OK) {
+        return 0;
+    }
+    uint64_t wanted = catalog->rotated_for == last ? 0 : last;
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    return wanted;
+}
+
+static enum sr_api_error propose_rotation(const struct sr_controller_options *options,
+                                          uint64_t removed)
+{
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRotateSecret wanted = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
+    struct sr_backup_secret *secret = NULL;
+    enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
+    change.rotate_secret = &wanted;
+    wanted.removed = removed;
+    if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
+        error = propose_secret(&options->env, secret, &change, &wanted.secret);
+    }
+    sr_backup_secret_free(secret);
+    return error;
+}
+
+/* Log the new fingerprint: people may have the old one on paper. */
+static void log_rotation(struct sr_store *store)
+{
+    Strongroom__BackupCatalog *catalog = NULL;
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    if (sr_store_catalog(store, &catalog, NULL) == SR_OK &&
+        catalog->public_key.len == SR_SIGNING_BYTES) {
+        sr_fingerprint(catalog->public_key.data, fingerprint);
+        sr_log(SR_LOG_WARN, "steward", "rotated the backup secret; record the new fingerprint",
+               "fingerprint=%s", fingerprint);
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+}
+
+static void rotate_secret(const struct sr_controller_options *options, uint64_t removed)
+{
+    enum sr_api_error error = propose_rotation(options, removed);
+    if (error == SR_API_NONE) {
+        log_rotation(options->store);
+    } else {
+        log_result(error, "", "archives have no new secret yet, though a member was removed");
+    }
+}
+
+/* ---- Both ---- */
+
+void sr_backup_secret_tick(struct sr_backup_secret_task *state,
+                           const struct sr_controller_options *options, bool is_leader,
+                           unsigned feature_level, const Strongroom__Membership *membership)
+{
+    const struct sr_controller_env *env = &options->env;
+    uint64_t now_ms = env->now_ms(env->arg);
+    if (membership->epoch == 0 || now_ms < state->retry_after_ms ||
+        feature_level < SR_FEATURE_LEVEL_BACKUP) {
+        return;
+    }
+    if (sr_store_catalog_epoch(options->store) == 0) {
+        /* The leader goes first, but its configuration may have no backups. */
+        state->missing_since_ms = state->missing_since_ms == 0 ? now_ms : state->missing_since_ms;
+        bool signs_audit = is_leader && sr_store_audit_epoch(options->store) > 0;
+        if ((options->backup || signs_audit) &&
+            (is_leader || now_ms - state->missing_since_ms >= LEADER_FIRST_MS)) {
+            create_catalog(env);
+            state->retry_after_ms = now_ms + RETRY_MS;
+        }
+        return;
+    }
+    if (!is_leader || feature_level < SR_FEATURE_LEVEL_TRUST ||
+        state->checked_epoch == membership->epoch || !are_removals_committed(env, membership)) {
+        return;
+    }
+    uint64_t removed = removal_needing_rotation(options->store, membership);
+    if (removed != 0) {
+        rotate_secret(options, removed);
+        state->retry_after_ms = now_ms + RETRY_MS;
+    } else {
+        state->checked_epoch = membership->epoch;
+    }
+}

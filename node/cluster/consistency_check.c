@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A check on its way:
+ *
+ *   asked for ──► every member notes its state hash there, and reports it ──► compared
+ *                                └── too few, after 20 s ──► given up
+ *
+ * Each member reports what it found. A new leader does not know earlier reports, so it begins a new
+ * check.
+ */
+#include "node/cluster/consistency_check.h"
+
+#include <inttypes.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "proto/rpc.pb-c.h"
+
+/* How long members may take to report on a check. */
+#define REPORT_TIMEOUT_MS UINT64_C(20000)
+
+static void quarantine(const struct sr_controller_options *options, uint64_t member, uint64_t index)
+{
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
+    alarm.member_id = member;
+    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    alarm.index = index;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE;
+    change.raise = &alarm;
+    sr_log(SR_LOG_ERROR, "steward", "a member's state differs",
+           "member=%016" PRIx64 " index=%" PRIu64, member, index);
+    enum sr_api_error error = options->env.change(options->env.arg, &change);
+    if (error != SR_API_NONE) {
+        sr_log(SR_LOG_ERROR, "steward", "alarm not raised, will be at the next check",
+               "reason=\"%s\"", sr_api_error_text(error));
+    }
+}
+
+static void compare_hashes(struct sr_consistency_check *check,
+                           const struct sr_controller_options *options, uint64_t now_ms,
+                           const Strongroom__Membership *membership)
+{
+    struct sr_hash_report reports[SR_MEMBERS_MAX];
+    uint64_t members[SR_MEMBERS_MAX];
+    uint64_t diverged[SR_MEMBERS_MAX];
+    size_t member_count = 0;
+    size_t diverged_count = 0;
+    size_t count = options->env.reports(options->env.arg, reports);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->feature_level > 0) {
+            members[member_count++] = membership->members[i]->id;
+        }
+    }
+    bool timed_out = now_ms - check->checking_since_ms >= REPORT_TIMEOUT_MS;
+    enum sr_consistency_result found =
+        sr_consistency_compare(reports, count, check->checking_index, members, member_count,
+                               timed_out, diverged, &diverged_count);
+    if (found == SR_CONSISTENCY_PENDING && !timed_out) {
+        return;
+    }
+    if (found == SR_CONSISTENCY_EQUAL) {
+        atomic_fetch_add(&check->checks, 1);
+        sr_log(SR_LOG_DEBUG, "steward", "replicas are equal", "index=%" PRIu64,
+               check->checking_index);
+    } else if (found == SR_CONSISTENCY_INCONCLUSIVE) {
+        atomic_fetch_add(&check->inconclusive, 1);
+        sr_log(SR_LOG_ERROR, "steward", "replicas differ, and no majority says which is right",
+               "index=%" PRIu64, check->checking_index);
+    } else if (found == SR_CONSISTENCY_PENDING) {
+        sr_log(SR_LOG_WARN, "steward", "too few members reported on a replica check",
+               "index=%" PRIu64 " reports=%zu", check->checking_index, count);
+    }
+    atomic_fetch_add(&check->diverged, diverged_count);
+    for (size_t i = 0; i < diverged_count; i++) {
+        quarantine(options, diverged[i], check->checking_index);
+    }
+    check->checking_index = 0;
+}
+
+static void propose_check(struct sr_consistency_check *check,
+                          const struct sr_controller_options *options, uint64_t now_ms)
+{
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    Strongroom__ConsistencyCheck message = STRONGROOM__CONSISTENCY_CHECK__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    change.check = &message;
+    check->checked_at_ms = now_ms;
+    if (options->env.change(options->env.arg, &change) == SR_API_NONE) {
+        struct sr_store_check ours;
+        sr_store_last_check(options->store, &ours);
+        check->checking_index = ours.index;
+        check->checking_since_ms = now_ms;
+    }
+}
+
+void sr_consistency_check_tick(struct sr_consistency_check *check,
+                               const struct sr_controller_options *options, uint64_t now_ms,
+                               bool is_leader, const Strongroom__Membership *membership)
+{
+    sr_check(membership->epoch > 0);
+    struct sr_store_check ours;
+    if (!is_leader) {
+        check->checking_index = 0;
+        check->checked_at_ms = now_ms; /* the first one when we lead is an interval away */
+    } else if (check->checking_index == 0 &&
+               now_ms - check->checked_at_ms >= options->check_interval_ms) {
+        propose_check(check, options, now_ms);
+    }
+    sr_store_last_check(options->store, &ours);
+    if (ours.index != check->reported_index) {
+        check->reported_index = ours.index;
+        options->env.report(options->env.arg, &ours);
+    }
+    if (is_leader && check->checking_index != 0) {
+        compare_hashes(check, options, now_ms, membership);
+    }
+}

@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A member has destroyed a key when nothing that it has leads to it: not its table, in memory or on
+ * disk, not another state in its directory, and not its log, which once had the first epoch key.
+ * Values older than their pattern have no such key, so they must be gone from its state and its
+ * log.
+ */
+#include "node/cluster/erasure.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/checked_clock.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/secret.h"
+#include "proto/level.h"
+#include "storage/encryption/aead.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/erasure/erasure.h"
+
+#define CHANGE_TIMEOUT_MS 5000
+/* Between two warnings. */
+#define WARNING_INTERVAL_ROUNDS 60
+/* So that many erasures that are due together do not delay the controller's other work. */
+#define DESTRUCTIONS_PER_ROUND 16
+
+static enum sr_api_error propose(const struct sr_controller_loop_options *node,
+                                 const Strongroom__ErasureChange *change)
+{
+    return sr_proposer_erasure(node->proposer, change, node->config->name, CHANGE_TIMEOUT_MS);
+}
+
+static void configure(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
+                      const Strongroom__ErasureState *state)
+{
+    const struct sr_config *config = node->config;
+    Strongroom__ErasureConfigure wanted = STRONGROOM__ERASURE_CONFIGURE__INIT;
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    char *patterns[SR_SUBJECT_PATTERNS_MAX];
+    uint8_t random[SR_KEY_BYTES];
+    task->backoff_rounds -= task->backoff_rounds > 0;
+    for (unsigned i = 0; task->backoff_rounds == 0 && i < config->erasure.subjects_count; i++) {
+        if (!sr_erasure_has_pattern(state, config->erasure.subjects[i])) {
+            patterns[wanted.n_patterns++] = config->erasure.subjects[i];
+        }
+    }
+    if (wanted.n_patterns == 0 && !sr_erasure_is_inherited(node->store, state)) {
+        return;
+    }
+    sr_random_bytes(random, sizeof(random));
+    sr_random_bytes(&wanted.lineage, sizeof(wanted.lineage));
+    wanted.patterns = patterns;
+    wanted.random = (ProtobufCBinaryData){sizeof(random), random};
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE;
+    change.configure = &wanted;
+    enum sr_api_error error = propose(node, &change);
+    sr_secret_wipe(random, sizeof(random));
+    if (error == SR_API_SUBJECT_PATTERN) {
+        task->backoff_rounds = WARNING_INTERVAL_ROUNDS;
+        sr_log(SR_LOG_ERROR, "erasure", "this node refuses writes below its new patterns",
+               "reason=\"%s\"", sr_api_error_text(error));
+    }
+}
+
+static bool has_file(const struct sr_controller_loop_options *node, const char *name)
+{
+    char path[PATH_MAX + 32];
+    (void)snprintf(path, sizeof(path), "%s/%s", node->config->data_dir, name);
+    return access(path, F_OK) == 0;
+}
+
+/* What may still lead to an erased key. NULL: nothing. */
+static const char *find_remaining_copy(const struct sr_erasure_task *task,
+                                       const struct sr_controller_loop_options *node)
+{
+    static const char *const states[] = {"incoming/state/data.mdb", "replaced"};
+    bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
+    /* A copy of the state for new data keys holds the log until it has applied the erasure. */
+    uint64_t index = has_file(node, "reseal") ? task->index : task->key_index;
+    if (task->compacted > 0 && !sr_erasure_is_compacted(node->store, task->compacted)) {
+        return "history";
+    }
+    if (index > 0 && !sr_consensus_truncate_log(node->consensus, index)) {
+        return "log";
+    }
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        if (has_file(node, states[i])) {
+            return states[i];
+        }
+    }
+    return are_destroyed ? NULL : "state, an upload, or a restore test";
+}
+
+static void confirm(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
+                    const Strongroom__ErasureState *state)
+{
+    Strongroom__ErasureMember member = *sr_erasure_member(state, node->self);
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    if (member.destroyed >= state->erasures) {
+        return;
+    }
+    if (member.destroyed >= task->erasures) {
+        task->erasures = state->erasures;
+        task->key_epoch = state->key_epoch;
+        task->key_index = state->key_index;
+        task->index = sr_store_applied_index(node->store);
+        task->compacted = state->last_compacted > member.destroyed ? state->compacted_revision : 0;
+        task->rounds = 0;
+        sr_consensus_flush(node->consensus, task->index);
+    }
+    const char *left = find_remaining_copy(task, node);
+    if (left == NULL) {
+        member.id = node->self;
+        member.destroyed = task->erasures;
+        change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER;
+        change.member = &member;
+        (void)propose(node, &change); /* or the next round does */
+    } else if (++task->rounds % WARNING_INTERVAL_ROUNDS == 0) {
+        sr_log(SR_LOG_WARN, "erasure", "an erased key is not destroyed yet",
+               "erasure=%" PRIu64 " in=\"%s\"", task->erasures, left);
+    }
+}
+
+/* A target counts from its first backup on. Before, it may have the keys of a former cluster. */
+static bool has_all_targets(const struct sr_config_backup *backup,
+                            const struct sr_key_holders *holders)
+{
+    unsigned known = 0;
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        for (size_t k = 0; k < holders->count; k++) {
+            known += holders->list[k].member == 0 &&
+                     strcmp(holders->list[k].name, backup->targets[i].name) == 0;
+        }
+    }
+    return backup == NULL || known == backup->targets_count;
+}
+
+/* One command for each, so that the audit log has the completion under the name of its subject. */
+static void complete(const struct sr_controller_loop_options *node,
+                     const Strongroom__ErasureState *state)
+{
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    Strongroom__ErasureEntry unlisted = STRONGROOM__ERASURE_ENTRY__INIT;
+    struct sr_key_holders holders;
+    sr_erasure_holders(node->store, state, &holders);
+    if (!has_all_targets(node->config->offsite, &holders)) {
+        return;
+    }
+    unlisted.number = holders.completed;
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE;
+    for (uint64_t i = 0, done = state->completed; done < holders.completed; i++) {
+        bool is_listed = i < state->n_pending && state->pending[i]->number <= holders.completed;
+        change.complete = is_listed ? state->pending[i] : &unlisted;
+        if (propose(node, &change) != SR_API_NONE) {
+            return;
+        }
+        done = change.complete->number;
+        sr_log(SR_LOG_INFO, "erasure", "complete", "erasure=%" PRIu64, done);
+    }
+}
+
+/* Start the grace periods that a restore has reset, and destroy the keys of those that expired. */
+static void expire(const struct sr_controller_loop_options *node,
+                   const Strongroom__ErasureState *state)
+{
+    static char reason[] = "the grace period has expired";
+    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    Strongroom__ErasureSchedule schedule = STRONGROOM__ERASURE_SCHEDULE__INIT;
+    Strongroom__ErasureErase destroy = STRONGROOM__ERASURE_ERASE__INIT;
+    uint8_t random[SR_KEY_BYTES];
+    unsigned left = DESTRUCTIONS_PER_ROUND;
+    schedule.checked_ms = now.latest_ms;
+    destroy.checked_ms = now.earliest_ms;
+    destroy.reason = reason;
+    destroy.random = (ProtobufCBinaryData){sizeof(random), random};
+    for (size_t i = 0; left > 0 && i < state->n_hidden; i++) {
+        if (state->hidden[i]->due_ms == 0) {
+            change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE;
+            change.schedule = &schedule;
+            (void)propose(node, &change); /* for all of them */
+            left = 0;
+        } else if (state->hidden[i]->due_ms <= now.earliest_ms) {
+            sr_random_bytes(random, sizeof(random));
+            destroy.subject = state->hidden[i]->subject;
+            change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY;
+            change.destroy = &destroy;
+            left = propose(node, &change) == SR_API_NONE ? left - 1 : 0;
+        }
+    }
+    sr_secret_wipe(random, sizeof(random));
+}
+
+void sr_erasure_task_tick(struct sr_erasure_task *task,
+                          const struct sr_controller_loop_options *node, unsigned feature_level)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    if (info.leader == 0) {
+        return;
+    }
+    Strongroom__ErasureState *state = sr_store_erasure(node->store);
+    if (state->epoch > 0 || feature_level >= SR_FEATURE_LEVEL_AUDIT) {
+        configure(task, node, state);
+    }
+    if (!sr_erasure_is_inherited(node->store, state)) {
+        confirm(task, node, state);
+        if (info.is_leader && state->completed < state->erasures) {
+            complete(node, state);
+        }
+        if (info.is_leader) {
+            expire(node, state);
+        }
+    }
+    sr_erasure_free(state);
+}

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The log is made to fit the state in steps: term, entries, snapshot metadata. Each step looks
+ * first whether it is needed, so that a crash in between is repaired by doing all of it again.
+ */
+#include "node/consensus/core/log_start.h"
+
+#include <inttypes.h>
+
+#include "node/consensus/core/internal.h"
+
+/* The index of the snapshot metadata; 0: there is none. */
+static int read_metadata_index(struct sr_raftlog *log, uint64_t *ret_index, struct sr_err *err)
+{
+    struct sr_core_metadata metadata = {0};
+    struct sr_buf packed = {0};
+    int status = sr_raftlog_get_metadata(log, &packed, err);
+    if (status == SR_OK) {
+        status =
+            sr_core_metadata_unpack((struct sr_bytes){packed.data, packed.size}, &metadata, err);
+    } else if (status == SR_NOT_FOUND) {
+        status = SR_OK;
+    }
+    *ret_index = metadata.index;
+    sr_buf_close(&packed);
+    return status;
+}
+
+int sr_log_check_bounds(const struct sr_raftlog_state *state, uint64_t metadata_index,
+                        uint64_t durable, struct sr_err *err)
+{
+    if (state->last_index < durable) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the log ends at %" PRIu64 ", but the state has entries up to %" PRIu64
+                          ": acknowledged writes are missing",
+                          state->last_index, durable);
+    }
+    if (metadata_index > durable) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the state ends at %" PRIu64 ", but the log was released up to %" PRIu64,
+                          durable, metadata_index);
+    }
+    if (state->last_index < metadata_index || state->first_index > metadata_index + 1) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the log has entries %" PRIu64 " to %" PRIu64
+                          ", which do not follow its manifest at %" PRIu64,
+                          state->first_index, state->last_index, metadata_index);
+    }
+    return SR_OK;
+}
+
+int sr_log_check(struct sr_raftlog *log, const struct sr_raftlog_state *state, uint64_t durable,
+                 struct sr_err *err)
+{
+    uint64_t index = 0;
+    int status = read_metadata_index(log, &index, err);
+    return status == SR_OK ? sr_log_check_bounds(state, index, durable, err) : status;
+}
+
+int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+                     const struct sr_store_point *point, bool *ret, struct sr_err *err)
+{
+    uint64_t index = 0;
+    int status = read_metadata_index(log, &index, err);
+    *ret = state->first_index > point->index + 1 || index >= point->index;
+    return status;
+}
+
+/* Whether the log holds the same entry as the point. Then all entries before it agree, too. */
+static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+                       const struct sr_store_point *point, bool *ret, struct sr_err *err)
+{
+    struct sr_buf scratch = {0};
+    struct sr_raftlog_entry entry;
+    *ret = false;
+    if (state->first_index > point->index || state->last_index < point->index) {
+        /* Perhaps an earlier attempt, before a crash, made it begin after the point. */
+        *ret = state->first_index == point->index + 1 && state->last_index >= point->index;
+        return SR_OK;
+    }
+    int status = sr_raftlog_read(log, point->index, &scratch, &entry, err);
+    if (status == SR_OK) {
+        *ret = entry.term == point->term;
+    }
+    sr_buf_close(&scratch);
+    return status;
+}
+
+static int put_metadata(struct sr_raftlog *log, const struct sr_store_point *point,
+                        struct sr_err *err)
+{
+    uint8_t data[8]; /* as fsm_snapshot makes it */
+    struct sr_buf packed = {0};
+    struct sr_core_metadata metadata = {
+        .index = point->index,
+        .term = point->term,
+        .configuration_index = point->configuration_index,
+        .configuration = {point->configuration.data, point->configuration.size},
+        .data = {data, sizeof(data)},
+    };
+    sr_put_u64(data, point->index);
+    sr_core_metadata_pack(&metadata, &packed);
+    int status =
+        sr_core_metadata_unpack((struct sr_bytes){packed.data, packed.size}, &metadata, err);
+    if (status == SR_OK) {
+        status = sr_raftlog_put_metadata(log, packed.data, packed.size, err);
+    }
+    sr_buf_close(&packed);
+    return status;
+}
+
+int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+                       const struct sr_store_point *point, struct sr_err *err)
+{
+    bool keep = false;
+    uint64_t index = 0;
+    int status = SR_OK;
+    if (point->index == 0 || point->term == 0 || point->configuration.size == 0) {
+        return sr_err_set(err, SR_INVALID, "the state at %" PRIu64 " has no term or configuration",
+                          point->index);
+    }
+    if (state->term < point->term) {
+        status = sr_raftlog_set_vote(log, point->term, 0, err);
+    }
+    if (status == SR_OK) {
+        status = log_matches(log, state, point, &keep, err);
+    }
+    if (status == SR_OK && !keep) {
+        status = sr_raftlog_reset(log, point->index, err);
+    }
+    if (status == SR_OK) {
+        status = read_metadata_index(log, &index, err);
+    }
+    if (status == SR_OK && index < point->index) {
+        status = put_metadata(log, point, err);
+    }
+    return status;
+}
+
+void sr_log_single_voter_configuration(uint64_t id, struct sr_buf *out)
+{
+    struct raft_configuration conf;
+    struct raft_buffer encoded;
+    char address[24];
+    sr_core_address(id, address);
+    raft_configuration_init(&conf);
+    sr_check(raft_configuration_add(&conf, id, address, RAFT_VOTER) == 0);
+    sr_check(raft_configuration_encode(&conf, &encoded) == 0);
+    sr_buf_append(out, encoded.base, encoded.len);
+    raft_free(encoded.base);
+    raft_configuration_close(&conf);
+}

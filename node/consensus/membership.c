@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The applied cluster record decides who is linked, and whom the core wants as members. Before
+ * there is a record, those are the members that this node was started with.
+ *
+ * A removed member stays linked until libraft's committed configuration is without it: its vote may
+ * be needed to commit that very change. The record keeps its address for nodes that start in
+ * between. Only then is the member told, by refusing its hello. If this node is the removed one, it
+ * does not stop earlier either.
+ *
+ * What another member says of the members is hearsay (decision 0040). It may bring us members that
+ * we do not know, and its own address. What it says of members that we know does not count. We
+ * believe that we were removed when most of the others say so.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/log.h"
+#include "node/consensus/loop.h"
+#include "proto/member.h"
+#include "storage/state/cluster/cluster.h"
+
+static bool is_removed(const struct sr_consensus_membership *membership, uint64_t id)
+{
+    for (size_t i = 0; i < membership->removed_count; i++) {
+        if (membership->removed[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether @id may still be asked for its vote. */
+static bool is_configured(struct sr_consensus *consensus, uint64_t id)
+{
+    const struct raft *raft = sr_core_raft(consensus->core);
+    if (raft->configuration_uncommitted_index != 0) {
+        return true;
+    }
+    for (unsigned i = 0; i < raft->configuration.n; i++) {
+        if (raft->configuration.servers[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether a member may have a vote. A node that has taken its place, but has not published yet, may
+ * still lose everything and ask for its identity again. It must not have a vote that it could
+ * forget. */
+static bool can_vote(const Strongroom__MemberInfo *member)
+{
+    return member->voter && member->token_hash.len == 0;
+}
+
+static void update_core_learned(struct sr_consensus *consensus)
+{
+    uint64_t learned[SR_PEERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < consensus->membership.link_count; i++) {
+        if (consensus->membership.links[i].is_learned) {
+            learned[count++] = consensus->membership.links[i].id;
+        }
+    }
+    sr_core_set_learned(consensus->core, learned, count);
+}
+
+static void update_core(struct sr_consensus *consensus, const Strongroom__Membership *from)
+{
+    struct sr_core_member members[SR_MEMBERS_MAX];
+    size_t count = 0;
+    for (; count < from->n_members && count < SR_MEMBERS_MAX; count++) {
+        members[count] = (struct sr_core_member){.id = from->members[count]->id,
+                                                 .voter = can_vote(from->members[count])};
+    }
+    sr_core_set_members(consensus->core, members, count);
+    update_core_learned(consensus);
+}
+
+/* Put those who are needed no more first. Only they are refused for good. Returns how many. */
+static size_t sort_removed(struct sr_consensus *consensus)
+{
+    struct sr_consensus_membership *membership = &consensus->membership;
+    size_t rejected = 0;
+    for (size_t i = 0; i < membership->removed_count; i++) {
+        uint64_t id = membership->removed[i];
+        if (!is_configured(consensus, id)) {
+            membership->removed[i] = membership->removed[rejected];
+            membership->removed[rejected++] = id;
+        }
+    }
+    return rejected;
+}
+
+static const char *address_of(const struct sr_consensus *consensus,
+                              const struct sr_consensus_link *link)
+{
+    for (size_t i = 0; i < consensus->options.override_count; i++) {
+        if (strcmp(consensus->options.overrides[i].name, link->name) == 0) {
+            return consensus->options.overrides[i].address;
+        }
+    }
+    return link->address;
+}
+
+static void update_peers(struct sr_consensus *consensus)
+{
+    struct sr_consensus_membership *membership = &consensus->membership;
+    struct sr_peer_member members[SR_PEERS_MAX];
+    membership->rejected_count = sort_removed(consensus);
+    for (size_t i = 0; i < membership->link_count; i++) {
+        members[i] =
+            (struct sr_peer_member){.id = membership->links[i].id,
+                                    .name = membership->links[i].name,
+                                    .address = address_of(consensus, &membership->links[i]),
+                                    .incarnation = membership->links[i].incarnation};
+    }
+    sr_peers_set_members(consensus->peers, members, membership->link_count,
+                         (struct sr_peer_removed){membership->removed, membership->rejected_count});
+}
+
+/* Link to the members of the record, and keep older links that are still needed. */
+static void relink(struct sr_consensus *consensus, const Strongroom__Membership *from)
+{
+    struct sr_consensus_membership *membership = &consensus->membership;
+    struct sr_consensus_membership old = *membership;
+    *membership =
+        (struct sr_consensus_membership){.epoch = from->epoch, .learned_epoch = old.learned_epoch};
+    for (size_t i = 0; i < from->n_members && membership->link_count < SR_PEERS_MAX; i++) {
+        (void)sr_consensus_links_add_member(membership, from->members[i]);
+    }
+    sr_consensus_links_add_leaving(membership, from, false);
+    for (size_t i = 0; i < old.link_count; i++) {
+        const struct sr_consensus_link *link = &old.links[i];
+        bool is_stale = link->is_learned && old.learned_epoch <= from->epoch;
+        if (!is_stale && !sr_consensus_links_has(membership, link->id) &&
+            membership->link_count < SR_PEERS_MAX) {
+            sr_consensus_links_add(membership, link->id, link->name, link->address);
+            membership->links[membership->link_count - 1].incarnation = link->incarnation;
+            membership->links[membership->link_count - 1].is_learned = link->is_learned;
+            membership->links[membership->link_count - 1].is_leaving = !link->is_learned;
+            membership->leaving_count += !link->is_learned;
+        }
+        sr_consensus_link_close(&old.links[i]);
+    }
+    sr_free(old.removed);
+    membership->removed_count = from->n_removed;
+    membership->removed = sr_calloc(from->n_removed, sizeof(uint64_t));
+    if (from->n_removed > 0) {
+        memcpy(membership->removed, from->removed, from->n_removed * sizeof(uint64_t));
+    }
+    membership->is_self_removed = is_removed(membership, consensus->options.self);
+    update_core(consensus, from);
+    update_peers(consensus);
+}
+
+/* Drop links that are not needed any more. */
+static void release_links(struct sr_consensus *consensus)
+{
+    struct sr_consensus_membership *membership = &consensus->membership;
+    size_t kept = 0;
+    for (size_t i = 0; i < membership->link_count; i++) {
+        struct sr_consensus_link *link = &membership->links[i];
+        if (link->is_leaving && !is_configured(consensus, link->id)) {
+            sr_consensus_link_close(link);
+            membership->leaving_count--;
+        } else {
+            membership->links[kept++] = *link;
+        }
+    }
+    if (kept != membership->link_count || sort_removed(consensus) != membership->rejected_count) {
+        membership->link_count = kept;
+        update_peers(consensus);
+    }
+}
+
+void sr_consensus_membership_learn(struct sr_consensus *consensus,
+                                   const Strongroom__MemberInfo *member)
+{
+    struct sr_consensus_membership *membership = &consensus->membership;
+    if (!sr_consensus_links_has(membership, member->id) && membership->link_count < SR_PEERS_MAX) {
+        sr_consensus_links_add_member(membership, member)->is_leaving = true;
+        membership->leaving_count++;
+    } else {
+        sr_consensus_links_move(membership, member, 0); /* it had no name when its place was made */
+    }
+}
+
+void sr_consensus_membership_complete(struct sr_consensus *consensus)
+{
+    const struct raft_configuration *conf = &sr_core_raft(consensus->core)->configuration;
+    bool is_missing = false;
+    for (unsigned i = 0; i < conf->n; i++) {
+        is_missing =
+            is_missing || !sr_consensus_links_has(&consensus->membership, conf->servers[i].id);
+    }
+    if (is_missing) {
+        sr_consensus_unapplied_read(consensus);
+        update_peers(consensus);
+    }
+}
+
+static void stop_if_removed(struct sr_consensus *consensus)
+{
+    struct sr_err err;
+    if (consensus->membership.is_self_removed &&
+        !is_configured(consensus, consensus->options.self)) {
+        sr_err_set(&err, SR_REMOVED, "this member was removed from the cluster");
+        sr_consensus_fail(consensus, &err);
+    }
+}
+
+void sr_consensus_membership_init(struct sr_consensus *consensus,
+                                  const struct sr_consensus_member *members, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        sr_consensus_links_add(&consensus->membership, members[i].id, members[i].name,
+                               members[i].peer_address);
+    }
+}
+
+void sr_consensus_membership_close(struct sr_consensus *consensus)
+{
+    for (size_t i = 0; i < consensus->membership.link_count; i++) {
+        sr_consensus_link_close(&consensus->membership.links[i]);
+    }
+    sr_free(consensus->membership.removed);
+}
+
+void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member)
+{
+    Strongroom__Membership *membership = NULL;
+    struct sr_err err;
+    if (consensus->membership.epoch == 0 || consensus->peers == NULL ||
+        sr_store_membership(consensus->options.store, &membership, &err) != SR_OK) {
+        return;
+    }
+    Strongroom__Members message = STRONGROOM__MEMBERS__INIT;
+    message.membership = membership;
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_MEMBERS;
+    envelope.members = &message;
+    sr_peers_send(consensus->peers, member, &envelope, NULL, 0);
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
+static void broadcast(struct sr_consensus *consensus)
+{
+    for (size_t i = 0; i < consensus->membership.link_count; i++) {
+        uint64_t id = consensus->membership.links[i].id;
+        if (id != consensus->options.self && sr_peers_is_up(consensus->peers, id)) {
+            sr_consensus_membership_send(consensus, id);
+        }
+    }
+}
+
+/* Link to a member that is only in a newer record than ours. We may lack the latest entries, and
+ * the leader may be a member that we do not know yet. */
+static bool apply_hint(struct sr_consensus_membership *membership, uint64_t from,
+                       const Strongroom__MemberInfo *member)
+{
+    if (!sr_is_member(member, false) || is_removed(membership, member->id)) {
+        return false;
+    }
+    if (sr_consensus_links_has(membership, member->id)) {
+        sr_consensus_links_move(membership, member, from);
+        return false;
+    }
+    if (membership->link_count == SR_PEERS_MAX) {
+        return false;
+    }
+    sr_consensus_links_add(membership, member->id, member->name, member->peer_address);
+    membership->links[membership->link_count - 1].is_learned = true;
+    return true;
+}
+
+void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
+                                      const Strongroom__Membership *from)
+{
+    struct sr_consensus_membership *membership = &consensus->membership;
+    bool has_new_members = false;
+    if (from != NULL && from->epoch < membership->epoch) {
+        sr_consensus_membership_send(consensus, member); /* its old record may lack the leader */
+    }
+    if (from == NULL || from->n_members > SR_MEMBERS_MAX || consensus->peers == NULL ||
+        from->epoch <= membership->epoch) {
+        return;
+    }
+    for (size_t i = 0; i < from->n_members; i++) {
+        has_new_members = apply_hint(membership, member, from->members[i]) || has_new_members;
+    }
+    sr_consensus_links_add_leaving(membership, from, true);
+    if (has_new_members) {
+        membership->learned_epoch =
+            from->epoch > membership->learned_epoch ? from->epoch : membership->learned_epoch;
+        sr_log(SR_LOG_INFO, "consensus", "hears of newer members",
+               "from=%016" PRIx64 " epoch=%" PRIu64 " own_epoch=%" PRIu64, member, from->epoch,
+               membership->epoch);
+    }
+    update_core_learned(consensus);
+    update_peers(consensus);
+}
+
+/* Believe a majority of the others only: a single member may lie. */
+void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member,
+                                    bool reports_removed)
+{
+    struct sr_consensus_membership *membership = &consensus->membership;
+    unsigned others = 0;
+    unsigned deny = 0;
+    bool is_new = false;
+    for (size_t i = 0; i < membership->link_count; i++) {
+        struct sr_consensus_link *link = &membership->links[i];
+        if (link->id == member) {
+            is_new = reports_removed && !link->reports_removed;
+            link->reports_removed = reports_removed;
+        }
+        if (link->id != consensus->options.self && !link->is_learned && !link->is_leaving) {
+            others++;
+            deny += link->reports_removed;
+        }
+    }
+    if (deny > others / 2) {
+        struct sr_err err;
+        sr_err_set(&err, SR_REMOVED,
+                   "this member was removed from the cluster, say %u of the %u others", deny,
+                   others);
+        sr_consensus_fail(consensus, &err);
+    } else if (is_new) {
+        sr_log(SR_LOG_WARN, "consensus", "a member says that this one was removed",
+               "member=%016" PRIx64 " say_so=%u others=%u advice=\"if it is true, stop this node\"",
+               member, deny, others);
+    }
+}
+
+void sr_consensus_membership_sync(struct sr_consensus *consensus)
+{
+    struct sr_err err = {0};
+    if (sr_store_membership_epoch(consensus->options.store) != consensus->membership.epoch) {
+        Strongroom__Membership *membership = NULL;
+        if (sr_store_membership(consensus->options.store, &membership, &err) != SR_OK) {
+            sr_consensus_fail(consensus, &err);
+            return;
+        }
+        relink(consensus, membership);
+        broadcast(consensus);
+        strongroom__membership__free_unpacked(membership, NULL);
+    }
+    if (consensus->membership.leaving_count > 0 ||
+        consensus->membership.rejected_count < consensus->membership.removed_count) {
+        size_t before = consensus->membership.link_count;
+        release_links(consensus);
+        if (consensus->membership.link_count < before) {
+            broadcast(consensus); /* whoever has a newer record answers with it */
+        }
+    }
+    stop_if_removed(consensus);
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Events have one size, so a torn one at the end is simply overwritten.
+ */
+#include "node/datadir/audit_spool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/file.h"
+
+#define EVENTS_MAX 256
+
+struct event {
+    char operation[32];
+    char detail[992];
+};
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the file */
+static size_t recorded;                                   /* of the events in it */
+
+static const char *path_of(const char *data_dir, char out[PATH_MAX])
+{
+    (void)snprintf(out, PATH_MAX, "%s/unrecorded", data_dir);
+    return out;
+}
+
+static int append(int fd, bool is_essential, const struct event *event, struct sr_err *err)
+{
+    size_t count = (size_t)lseek(fd, 0, SEEK_END) / sizeof(*event);
+    if (count >= EVENTS_MAX && !is_essential) {
+        return sr_err_set(err, SR_LIMIT, "too many events wait for the audit");
+    }
+    int failure = -sr_file_pwrite(fd, event, sizeof(*event), count * sizeof(*event));
+    failure = failure == 0 && fsync(fd) != 0 ? errno : failure;
+    return failure == 0 ? SR_OK : sr_err_errno(err, SR_IO, failure, "note it for the audit");
+}
+
+int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *operation,
+                       const char *detail, struct sr_err *err)
+{
+    char path[PATH_MAX];
+    struct event event = {0};
+    (void)snprintf(event.operation, sizeof(event.operation), "%s", operation);
+    (void)snprintf(event.detail, sizeof(event.detail), "%s", detail);
+    pthread_mutex_lock(&mutex);
+    int fd = open(path_of(data_dir, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int status = fd < 0 ? sr_err_errno(err, SR_IO, errno, "open %s", path)
+                        : append(fd, is_essential, &event, err);
+    pthread_mutex_unlock(&mutex);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return status == SR_OK ? sr_file_sync_dir(data_dir, err) : status;
+}
+
+/* SR_NOT_FOUND: there is none, and the file is gone. SR_IO. */
+static int read_next(const char *path, struct event *ret)
+{
+    pthread_mutex_lock(&mutex);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int64_t got = fd < 0 ? -errno : sr_file_pread(fd, ret, sizeof(*ret), recorded * sizeof(*ret));
+    int status = got == sizeof(*ret) ? SR_OK : SR_IO;
+    if (got == -ENOENT || (status != SR_OK && got >= 0 && unlink(path) == 0)) {
+        recorded = 0;
+        status = SR_NOT_FOUND;
+    }
+    pthread_mutex_unlock(&mutex);
+    if (fd >= 0) {
+        close(fd);
+    }
+    ret->operation[sizeof(ret->operation) - 1] = ret->detail[sizeof(ret->detail) - 1] = '\0';
+    return status;
+}
+
+bool sr_audit_spool_drain(const char *data_dir,
+                          bool (*record)(void *arg, const char *operation, const char *detail),
+                          void *arg)
+{
+    char path[PATH_MAX];
+    struct event event = {0};
+    int status = SR_OK;
+    while ((status = read_next(path_of(data_dir, path), &event)) == SR_OK) {
+        /* The disk is not trusted: whoever can write to it must not forge other kinds of entries.
+         */
+        if (strncmp(event.operation, "node.", 5) == 0 &&
+            !record(arg, event.operation, event.detail)) {
+            return false;
+        }
+        recorded++;
+    }
+    return status == SR_NOT_FOUND;
+}
+
+const char *sr_audit_spool_now(char out[SR_AUDIT_SPOOL_TIME_BYTES])
+{
+    struct tm parts;
+    (void)strftime(out, SR_AUDIT_SPOOL_TIME_BYTES, "at %FT%TZ",
+                   gmtime_r(&(time_t){time(NULL)}, &parts));
+    return out;
+}

@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Links are followed by hand, since the directory that they lead to may not exist yet. Files are
+ * given to their owner without following links, because somebody else may have put one there.
+ */
+#include "node/datadir/destination.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/file.h"
+
+/* On a mounted disk, directories with this prefix hold what was moved aside. */
+#define ASIDE_PREFIX "before."
+#define LINKS_MAX    40
+#define DEPTH_MAX    8 /* more than a data directory has */
+
+static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
+{
+    return snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "%s: too long a path", dir);
+}
+
+/* ---- Where ---- */
+
+static void strip_slashes(char *path)
+{
+    size_t size = strlen(path);
+    while (size > 1 && path[size - 1] == '/') {
+        path[--size] = 0;
+    }
+}
+
+/* Replace @path, which is a link, by its target, @to. */
+static int follow_one(char path[PATH_MAX], const char *to, struct sr_err *err)
+{
+    char next[PATH_MAX];
+    char *slash = strrchr(path, '/');
+    if (to[0] == '/' || slash == NULL) {
+        snprintf(next, sizeof(next), "%s", to);
+    } else {
+        *slash = 0;
+        int status = join_path(next, path, to, err);
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    memcpy(path, next, sizeof(next));
+    strip_slashes(path);
+    return SR_OK;
+}
+
+/* Follow all links. The last target may be missing: a directory is made there later. */
+static int follow(char path[PATH_MAX], struct sr_err *err)
+{
+    char to[PATH_MAX];
+    ssize_t size = 0;
+    for (int i = 0; (size = readlink(path, to, sizeof(to) - 1)) >= 0; i++) {
+        to[size] = 0;
+        int status = i < LINKS_MAX ? follow_one(path, to, err)
+                                   : sr_err_set(err, SR_INVALID, "%s: links in a circle", path);
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    return SR_OK;
+}
+
+/* Whether @path is another disk, or a bind mount, as in containers. Neither can be renamed. */
+static bool is_mounted(const char *path)
+{
+    char parent[PATH_MAX];
+    struct stat own;
+    struct stat above;
+    struct statx more;
+    if (statx(AT_FDCWD, path, 0, STATX_BASIC_STATS, &more) == 0 &&
+        (more.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT) != 0) {
+        return (more.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+    }
+    return join_path(parent, path, "..", NULL) == SR_OK && stat(path, &own) == 0 &&
+           stat(parent, &above) == 0 && own.st_dev != above.st_dev;
+}
+
+/* The service's user owns /var/lib/strongroom, and cannot rename it either. */
+static bool is_parent_read_only(const char *path)
+{
+    char parent[PATH_MAX];
+    return access(path, W_OK) == 0 && join_path(parent, path, "..", NULL) == SR_OK &&
+           access(parent, W_OK) != 0;
+}
+
+static void find_owner(struct sr_destination *dest, const char *master_key_file)
+{
+    struct stat info;
+    bool exists = stat(dest->path, &info) == 0;
+    dest->owner = geteuid();
+    dest->group = getegid();
+    dest->mode = exists ? info.st_mode & 07777 : 0700;
+    if (exists || (master_key_file != NULL && stat(master_key_file, &info) == 0)) {
+        dest->owner = info.st_uid;
+        dest->group = info.st_gid;
+    }
+}
+
+int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *operation,
+                           struct sr_destination *ret, struct sr_err *err)
+{
+    if (snprintf(ret->path, sizeof(ret->path), "%s", data_dir) >= (int)sizeof(ret->path)) {
+        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
+    }
+    strip_slashes(ret->path);
+    int status = follow(ret->path, err);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "data_dir");
+    }
+    ret->is_mount = is_mounted(ret->path) || is_parent_read_only(ret->path);
+    find_owner(ret, master_key_file);
+    return snprintf(ret->work, sizeof(ret->work), ret->is_mount ? "%s/.%s" : "%s.%s", ret->path,
+                    operation) < (int)sizeof(ret->work)
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "data_dir: path is too long");
+}
+
+/* ---- What is there ---- */
+
+static bool is_ignored(const struct sr_destination *dest, const char *name)
+{
+    return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
+           (dest->is_mount && (strcmp(name, "lost+found") == 0 ||
+                               strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
+                               strcmp(name, strrchr(dest->work, '/') + 1) == 0));
+}
+
+/* Call @call for each entry of @dir, except those of the file system and our own. */
+static int for_each_entry(const struct sr_destination *dest, const char *dir,
+                          int (*call)(const struct sr_destination *dest, const char *dir,
+                                      const char *name, void *arg, struct sr_err *err),
+                          void *arg, struct sr_err *err)
+{
+    int status = SR_OK;
+    DIR *stream = opendir(dir);
+    if (stream == NULL) {
+        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", dir);
+    }
+    errno = 0;
+    for (const struct dirent *entry = readdir(stream); entry != NULL && status == SR_OK;
+         entry = readdir(stream)) {
+        status = is_ignored(dest, entry->d_name) ? SR_OK : call(dest, dir, entry->d_name, arg, err);
+        errno = 0;
+    }
+    int failed = errno;
+    closedir(stream);
+    return status == SR_OK && failed != 0 ? sr_err_errno(err, SR_IO, failed, "read %s", dir)
+                                          : status;
+}
+
+static int reject_entry(const struct sr_destination *dest, const char *dir, const char *name,
+                        void *arg, struct sr_err *err)
+{
+    (void)arg;
+    (void)dir;
+    return sr_err_set(err, SR_EXISTS,
+                      "data_dir %s is not empty: it has %s, and a new place is needed", dest->path,
+                      name);
+}
+
+int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
+{
+    return for_each_entry(dest, dest->path, reject_entry, NULL, err);
+}
+
+/* ---- Whose it is ---- */
+
+/* Whether a file may change its owner. Somebody may have put a hard link there to a file that is
+ * not ours. */
+static bool is_safe_to_chown(const struct stat *info)
+{
+    return S_ISDIR(info->st_mode) || (S_ISREG(info->st_mode) && info->st_nlink == 1);
+}
+
+static int chown_children(int dir_fd, const struct sr_destination *dest, unsigned depth);
+
+static int chown_entry(int dir_fd, const char *name, const struct sr_destination *dest,
+                       unsigned depth)
+{
+    struct stat info;
+    int failed = 0;
+    int fd = openat(dir_fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
+        return errno;
+    }
+    if (fstat(fd, &info) != 0 || !is_safe_to_chown(&info)) {
+        failed = EPERM;
+    } else if (S_ISDIR(info.st_mode)) {
+        failed = depth < DEPTH_MAX ? chown_children(fd, dest, depth + 1) : ELOOP;
+    }
+    if (failed == 0 && fchown(fd, dest->owner, dest->group) != 0) {
+        failed = errno;
+    }
+    close(fd);
+    return failed;
+}
+
+static int chown_children(int dir_fd, const struct sr_destination *dest, unsigned depth)
+{
+    int failed = 0;
+    int fd = dup(dir_fd);
+    DIR *stream = fd < 0 ? NULL : fdopendir(fd);
+    if (stream == NULL) {
+        return errno;
+    }
+    for (const struct dirent *entry = readdir(stream); entry != NULL && failed == 0;
+         entry = readdir(stream)) {
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
+            failed = chown_entry(dir_fd, entry->d_name, dest, depth);
+        }
+    }
+    closedir(stream);
+    return failed;
+}
+
+int sr_destination_chown(const struct sr_destination *dest, const char *path, struct sr_err *err)
+{
+    int failed = geteuid() == 0 ? chown_entry(AT_FDCWD, path, dest, 0) : 0;
+    return failed == 0
+               ? SR_OK
+               : sr_err_errno(err, SR_IO, failed, "give %s to user %ld", path, (long)dest->owner);
+}
+
+/* ---- Moving ---- */
+
+/* @arg: the directory to move it to. */
+static int move_one(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
+                    struct sr_err *err)
+{
+    char from[PATH_MAX];
+    char to[PATH_MAX];
+    (void)dest;
+    int status = join_path(from, dir, name, err);
+    if (status == SR_OK) {
+        status = join_path(to, arg, name, err);
+    }
+    return status == SR_OK && rename(from, to) != 0
+               ? sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, to)
+               : status;
+}
+
+static int move_except_format(const struct sr_destination *dest, const char *dir, const char *name,
+                              void *arg, struct sr_err *err)
+{
+    return strcmp(name, "format") == 0 ? SR_OK : move_one(dest, dir, name, arg, err);
+}
+
+/* Move the format file last: without it, this is no data directory. */
+static int move_contents(const struct sr_destination *dest, const char *from, struct sr_err *err)
+{
+    char to[PATH_MAX];
+    memcpy(to, dest->path, sizeof(to));
+    int status = for_each_entry(dest, from, move_except_format, to, err);
+    if (status == SR_OK) {
+        status = sr_file_sync_dir(to, err);
+    }
+    if (status == SR_OK) {
+        status = move_one(dest, from, "format", to, err);
+    }
+    return status == SR_OK ? sr_file_sync_dir(to, err) : status;
+}
+
+int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err)
+{
+    int status = sr_destination_check(dest, err);
+    if (status == SR_OK) {
+        status = sr_destination_chown(dest, from, err);
+    }
+    if (status != SR_OK || dest->is_mount) {
+        return status == SR_OK ? move_contents(dest, from, err) : status;
+    }
+    if (chmod(from, dest->mode) != 0 || rename(from, dest->path) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, dest->path);
+    }
+    return sr_file_sync_parent(dest->path, err);
+}
+
+static int stop_at_first(const struct sr_destination *dest, const char *dir, const char *name,
+                         void *arg, struct sr_err *err)
+{
+    (void)dest;
+    (void)dir;
+    (void)name;
+    (void)err;
+    *(bool *)arg = true;
+    return SR_OK;
+}
+
+int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX],
+                              struct sr_err *err)
+{
+    char stamp[32];
+    struct tm utc;
+    struct stat info;
+    time_t now = time(NULL);
+    bool has_entries = false;
+    ret[0] = 0;
+    int status = for_each_entry(dest, dest->path, stop_at_first, &has_entries, err);
+    if (status != SR_OK || !has_entries) {
+        return status;
+    }
+    gmtime_r(&now, &utc);
+    strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", &utc);
+    if (snprintf(ret, PATH_MAX, dest->is_mount ? "%s/" ASIDE_PREFIX "%s" : "%s.%s", dest->path,
+                 stamp) >= PATH_MAX) {
+        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
+    }
+    if (lstat(ret, &info) == 0) {
+        return sr_err_set(err, SR_EXISTS, "%s: exists already", ret);
+    }
+    if (!dest->is_mount) {
+        return rename(dest->path, ret) == 0
+                   ? SR_OK
+                   : sr_err_errno(err, SR_IO, errno, "%s: cannot be moved aside", dest->path);
+    }
+    return mkdir(ret, 0700) == 0 ? for_each_entry(dest, dest->path, move_one, ret, err)
+                                 : sr_err_errno(err, SR_IO, errno, "create %s", ret);
+}
+
+int sr_destination_create(const struct sr_destination *dest, struct sr_err *err)
+{
+    if (mkdir(dest->path, 0700) != 0) {
+        return errno == EEXIST ? SR_OK : sr_err_errno(err, SR_IO, errno, "create %s", dest->path);
+    }
+    if (chmod(dest->path, dest->mode) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "change the mode of %s", dest->path);
+    }
+    return sr_destination_chown(dest, dest->path, err);
+}
+
+void sr_destination_become_owner(const char *data_dir, const char *master_key_file)
+{
+    struct stat dir;
+    struct stat key;
+    if (geteuid() == 0 && stat(data_dir, &dir) == 0 && master_key_file != NULL &&
+        stat(master_key_file, &key) == 0 && dir.st_uid == key.st_uid && dir.st_uid != 0 &&
+        setgroups(0, NULL) == 0 && setegid(dir.st_gid) == 0) {
+        (void)!seteuid(dir.st_uid); /* if it fails, root goes on as root */
+    }
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The survivor's state goes through a snapshot into the new data directory, chunk by chunk. On the
+ * way it gets the new cluster's record and configuration.
+ */
+#include "node/datadir/from_recovery_source.h"
+
+#include "node/datadir/create.h"
+#include "storage/snapshot/new_cluster.h"
+#include "storage/state/cluster/cluster.h"
+
+static int copy_chunks(struct sr_snapshot_reader *reader, struct sr_snapshot_writer *writer,
+                       struct sr_err *err)
+{
+    struct sr_snapshot_chunk chunk;
+    int status = sr_snapshot_reader_next(reader, &chunk, err);
+    while (status == SR_OK) {
+        status = sr_snapshot_writer_put(writer, &chunk, err);
+        if (status == SR_OK) {
+            status = sr_snapshot_reader_next(reader, &chunk, err);
+        }
+    }
+    return status == SR_NOT_FOUND ? sr_snapshot_writer_finish(writer, err) : status;
+}
+
+static int make_state(const struct sr_create *create, const struct sr_recovery_source *source,
+                      struct sr_err *err)
+{
+    struct sr_snapshot_writer_options options = sr_create_writer_options(create);
+    struct sr_snapshot_new_cluster new_cluster = {
+        .from_cluster_id = source->cluster_id,
+        .configuration = {create->configuration.data, create->configuration.size},
+        .membership = {create->membership.data, create->membership.size}};
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_writer *writer = NULL;
+    int status = sr_snapshot_reader_open(source->store, &reader, err);
+    if (status == SR_OK) {
+        status = sr_snapshot_writer_open_new_cluster(&options, &new_cluster, &writer, err);
+    }
+    if (status == SR_OK) {
+        status = copy_chunks(reader, writer, err);
+    }
+    sr_snapshot_writer_close(writer);
+    sr_snapshot_reader_close(reader);
+    return status;
+}
+
+int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
+                      const struct sr_destination *dest, struct sr_recovered *ret,
+                      struct sr_err *err)
+{
+    Strongroom__Membership *previous = NULL;
+    struct sr_create create = {.dir = {.lock_fd = -1}};
+    struct sr_store_point point = {0};
+    int status = sr_store_membership(source->store, &previous, err);
+    if (status == SR_OK) {
+        status = sr_create_begin(&create, config, dest, previous, err);
+    }
+    if (status == SR_OK) {
+        status = make_state(&create, source, err);
+    }
+    if (status == SR_OK) {
+        status = sr_create_finish(&create, &point, err);
+    }
+    *ret = (struct sr_recovered){.cluster_id = create.cluster_id,
+                                 .member_id = create.member_id,
+                                 .index = point.index,
+                                 .revision = point.revision};
+    sr_create_close(&create);
+    if (previous != NULL) {
+        strongroom__membership__free_unpacked(previous, NULL);
+    }
+    return status;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The mark needs neither a block of the disk nor, but for its sync, a descriptor.
+ */
+#include "node/datadir/needs_check.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FOLDER "/state"
+#define MARKER FOLDER "/suspect"
+
+/* Without snprintf, which a signal handler must not call. Too long a path becomes an empty one. */
+static const char *path_of(const char *data_dir, const char *name, char out[PATH_MAX])
+{
+    out[0] = '\0';
+    if (strlen(data_dir) + strlen(name) < PATH_MAX) {
+        (void)stpcpy(stpcpy(out, data_dir), name);
+    }
+    return out;
+}
+
+bool sr_needs_check_is_set(const char *data_dir)
+{
+    char path[PATH_MAX];
+    return access(path_of(data_dir, MARKER, path), F_OK) == 0;
+}
+
+void sr_needs_check_set(const char *data_dir)
+{
+    char path[PATH_MAX];
+    (void)mknod(path_of(data_dir, MARKER, path), S_IFREG | 0600, 0);
+    int fd = open(path_of(data_dir, FOLDER, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)fsync(fd);
+        (void)close(fd);
+    }
+}
+
+void sr_needs_check_clear(const char *data_dir)
+{
+    char path[PATH_MAX];
+    (void)unlink(path_of(data_dir, MARKER, path));
+}

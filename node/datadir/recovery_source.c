@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A survivor is locked, copied and opened like a node's directory. Then its log is read from the
+ * end, to learn its last term and when a client last wrote.
+ */
+#include "node/datadir/recovery_source.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/tree.h"
+#include "node/datadir/datadir.h"
+#include "proto/batch.h"
+#include "proto/command.h"
+#include "proto/limits.h"
+#include "storage/state/entry.h"
+
+/* How many entries to search for a command with a date. */
+#define DATED_ENTRIES_MAX 1000
+
+static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
+{
+    int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
+    return size >= 0 && size < PATH_MAX ? SR_OK
+                                        : sr_err_set(err, SR_INVALID, "%s: too long a path", dir);
+}
+
+/* Take the lock without writing: the directory may be mounted read-only. */
+static int acquire_lock(struct sr_recovery_source *source, struct sr_err *err)
+{
+    char path[PATH_MAX];
+    int status = join_path(path, source->dir, "lock", err);
+    if (status != SR_OK) {
+        return status;
+    }
+    source->lock_fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (source->lock_fd < 0) {
+        return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", path);
+    }
+    if (flock(source->lock_fd, LOCK_EX | LOCK_NB) != 0) {
+        return errno == EWOULDBLOCK ? sr_err_set(err, SR_REJECTED, "a strongroomd runs on it")
+                                    : sr_err_errno(err, SR_IO, errno, "lock %s", path);
+    }
+    return SR_OK;
+}
+
+static int open_keyring(struct sr_recovery_source *source, struct sr_err *err)
+{
+    char path[PATH_MAX];
+    struct sr_master_keys *master_keys = NULL;
+    int status = join_path(path, source->copy, "keyring", err);
+    if (status == SR_OK) {
+        status = sr_master_keys_load(&source->master_key, NULL, &master_keys, err);
+    }
+    if (status == SR_OK) {
+        status = sr_keyring_unlock(path, master_keys, source->cluster_id, source->member_id,
+                                   &source->keyring, err);
+    }
+    sr_master_keys_free(master_keys);
+    return status;
+}
+
+static int open_copy(struct sr_recovery_source *source, struct sr_err *err)
+{
+    char state[PATH_MAX];
+    char log[PATH_MAX];
+    int status = join_path(state, source->copy, "state", err);
+    if (status == SR_OK) {
+        status = join_path(log, source->copy, "log", err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_store_options store = {.dir = state,
+                                     .keyring = source->keyring,
+                                     .cluster_id = source->cluster_id,
+                                     .member_id = source->member_id,
+                                     .must_exist = true};
+    struct sr_raftlog_options raftlog = {.dir = log,
+                                         .keyring = source->keyring,
+                                         .cluster_id = source->cluster_id,
+                                         .member_id = source->member_id};
+    status = sr_store_open(&store, &source->store, err);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "state");
+    }
+    status = sr_raftlog_open(&raftlog, &source->log, &source->log_state, err);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "log");
+}
+
+/* ---- What it holds ---- */
+
+/* When a client asked for the newest command of a batch; 0: the batch does not say. */
+static uint64_t date_of(const struct sr_raftlog_entry *entry)
+{
+    struct sr_batch_reader batch;
+    struct sr_bytes packed;
+    uint64_t date = 0;
+    if (entry->type != SR_ENTRY_COMMAND ||
+        sr_batch_open(&batch, entry->data.data, entry->data.size, NULL) != SR_OK) {
+        return 0;
+    }
+    while (sr_batch_next(&batch, &packed)) {
+        struct sr_arena arena;
+        sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+        const Strongroom__Command *command = sr_command_unpack(&arena, packed, NULL);
+        if (command != NULL && command->wall_ms > date) {
+            date = command->wall_ms;
+        }
+        sr_arena_close(&arena);
+    }
+    return date;
+}
+
+static int scan_log(struct sr_recovery_source *source, struct sr_err *err)
+{
+    const struct sr_raftlog_state *state = &source->log_state;
+    struct sr_store_point point;
+    struct sr_buf scratch = {0};
+    struct sr_raftlog_entry entry;
+    int status = SR_OK;
+    sr_store_point(source->store, &point);
+    sr_buf_close(&point.configuration);
+    source->stored_index = point.index;
+    source->last_term = point.term;
+    if (state->last_index < point.index) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "its log ends at %" PRIu64 ", before its state at %" PRIu64,
+                          state->last_index, point.index);
+    }
+    if (state->first_index > point.index + 1) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "its log begins at %" PRIu64 ", after its state at %" PRIu64,
+                          state->first_index, point.index);
+    }
+    for (uint64_t index = state->last_index;
+         status == SR_OK && index >= state->first_index && source->written_ms == 0 &&
+         state->last_index - index < DATED_ENTRIES_MAX;
+         index--) {
+        status = sr_raftlog_read(source->log, index, &scratch, &entry, err);
+        if (status == SR_OK) {
+            source->last_term = index == state->last_index ? entry.term : source->last_term;
+            source->written_ms = date_of(&entry);
+        }
+    }
+    sr_buf_close(&scratch);
+    return status;
+}
+
+/* @copy is NULL: open it in place. */
+static int open_source(const char *dir, struct sr_master_key_source master_key, const char *copy,
+                       struct sr_recovery_source *ret, struct sr_err *err)
+{
+    *ret = (struct sr_recovery_source){.dir = dir, .master_key = master_key, .lock_fd = -1};
+    int size = snprintf(ret->copy, sizeof(ret->copy), "%s", copy == NULL ? dir : copy);
+    int status =
+        size < (int)sizeof(ret->copy) ? SR_OK : sr_err_set(err, SR_INVALID, "too long a path");
+    if (status == SR_OK) {
+        status = sr_datadir_identity(dir, &ret->cluster_id, &ret->member_id, err);
+    }
+    if (status == SR_OK) {
+        status = acquire_lock(ret, err);
+    }
+    if (status == SR_OK && copy != NULL) {
+        status = sr_copy_datadir(dir, copy, &ret->changed_ms, err);
+    }
+    if (status == SR_OK) {
+        status = open_keyring(ret, err);
+    }
+    if (status == SR_OK) {
+        status = open_copy(ret, err);
+    }
+    if (status == SR_OK) {
+        status = scan_log(ret, err);
+    }
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", dir);
+}
+
+int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key,
+                            const char *copy, struct sr_recovery_source *ret, struct sr_err *err)
+{
+    return open_source(dir, master_key, copy, ret, err);
+}
+
+int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key,
+                                     struct sr_recovery_source *ret, struct sr_err *err)
+{
+    return open_source(dir, master_key, NULL, ret, err);
+}
+
+void sr_recovery_source_close(struct sr_recovery_source *source)
+{
+    sr_raftlog_close(source->log);
+    sr_store_close(source->store);
+    sr_keyring_close(source->keyring);
+    if (source->lock_fd >= 0) {
+        close(source->lock_fd);
+    }
+    *source = (struct sr_recovery_source){.lock_fd = -1};
+}
+
+const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recovery_source *sources,
+                                                         size_t count)
+{
+    const struct sr_recovery_source *best = &sources[0];
+    for (size_t i = 1; i < count; i++) {
+        const struct sr_recovery_source *other = &sources[i];
+        if (other->last_term > best->last_term ||
+            (other->last_term == best->last_term &&
+             other->log_state.last_index > best->log_state.last_index)) {
+            best = other;
+        }
+    }
+    return best;
+}
+
+/* ---- The rest of the log ---- */
+
+int sr_recovery_source_replay(struct sr_recovery_source *source, struct sr_err *err)
+{
+    int status =
+        sr_entries_replay(source->store, source->log, source->log_state.last_index, true, err);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s: apply its log", source->dir);
+}

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The mark is written in place, not renamed: its name alone seals, so it works on a full disk.
+ */
+#include "node/datadir/seal_marker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/file.h"
+
+/* Without @dir the path is empty, and names no file. */
+static const char *path_of(const char *dir, const char *name, char out[PATH_MAX])
+{
+    if (dir == NULL || snprintf(out, PATH_MAX, "%s/%s", dir, name) >= PATH_MAX) {
+        out[0] = '\0';
+    }
+    return out;
+}
+
+static const char *runtime_marker(char out[PATH_MAX])
+{
+    return path_of(getenv("STRONGROOM_RUNTIME_DIR"), "sealed", out);
+}
+
+int sr_seal_marker_write(const char *data_dir, const char *note, struct sr_err *err)
+{
+    char path[PATH_MAX];
+    (void)sr_file_write(runtime_marker(path), note, strlen(note), &(struct sr_err){0});
+    int status = sr_file_write(path_of(data_dir, "sealed", path), note, strlen(note), err);
+    return access(path, F_OK) == 0 ? sr_file_sync_dir(data_dir, err) : status;
+}
+
+bool sr_seal_marker_read(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES])
+{
+    char path[PATH_MAX];
+    if (access(runtime_marker(path), F_OK) != 0 &&
+        access(path_of(data_dir, "sealed", path), F_OK) != 0 && errno != EIO && errno != ESTALE) {
+        return false;
+    }
+    memset(ret_note, 0, SR_SEAL_NOTE_BYTES);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)sr_file_pread(fd, ret_note, SR_SEAL_NOTE_BYTES - 1, 0);
+        close(fd);
+    }
+    return true;
+}
+
+int sr_seal_marker_remove(const char *data_dir, struct sr_err *err)
+{
+    char path[PATH_MAX];
+    (void)unlink(runtime_marker(path));
+    (void)unlink(path_of(data_dir, "unseal", path));
+    if (unlink(path_of(data_dir, "sealed", path)) != 0 && errno != ENOENT) {
+        return sr_err_errno(err, SR_IO, errno, "remove %s", path);
+    }
+    return sr_file_sync_dir(data_dir, err);
+}
+
+int sr_unseal_socket(const char *data_dir, bool listens)
+{
+    int dir = open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0) {
+        return -errno;
+    }
+    struct sockaddr_un address = {.sun_family = AF_UNIX}; /* too short for the real path */
+    (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/unseal", dir);
+    if (listens) {
+        (void)unlinkat(dir, "unseal", 0);
+    }
+    const struct sockaddr *to = (const struct sockaddr *)&address;
+    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+    bool done = fd >= 0 && (listens ? bind(fd, to, sizeof(address)) == 0 && listen(fd, 4) == 0
+                                    : connect(fd, to, sizeof(address)) == 0);
+    int result = done ? fd : -errno;
+    if (!done && fd >= 0) {
+        close(fd);
+    }
+    close(dir);
+    return result;
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A new archive secret on request. It follows the old one as after the removal of a member
+ * (decision 0041).
+ */
+#include "base/secret.h"
+#include "node/encryption/internal.h"
+#include "storage/state/backup/backups.h"
+
+static int propose(struct sr_rotation *rotation, const Strongroom__BackupChange *change,
+                   const char *actor, struct sr_err *err)
+{
+    return sr_rotation_outcome(
+        sr_proposer_backup(rotation->options.proposer, change, actor, SR_REQUEST_TIMEOUT_MS), err);
+}
+
+int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *err)
+{
+    Strongroom__BackupCatalog *catalog = NULL;
+    int status = sr_store_catalog(rotation->options.store, &catalog, err);
+    if (status == SR_OK && catalog->epoch > 0 && catalog->secret_created_ms == 0) {
+        Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+        change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME;
+        change.set_secret_time = sr_clock_wall_ms();
+        for (size_t i = 0; i < catalog->n_entry; i++) { /* it is as old as what it has sealed */
+            const Strongroom__BackupEntry *entry = catalog->entry[i];
+            if (sr_backup_can_decrypt(catalog, entry) && entry->started_ms != 0 &&
+                entry->started_ms < change.set_secret_time) {
+                change.set_secret_time = entry->started_ms;
+            }
+        }
+        status = propose(rotation, &change, rotation->config->name, err);
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    return status;
+}
+
+static int propose_new_secret(struct sr_rotation *rotation,
+                              const Strongroom__BackupCatalog *catalog, const char *actor,
+                              struct sr_err *err)
+{
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    struct sr_backup_secret *secret = NULL;
+    Strongroom__BackupRotateSecret rotate = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
+    rotate.secret = (ProtobufCBinaryData){sizeof(packed), packed};
+    rotate.replaces_key = catalog->public_key;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
+    change.rotate_secret = &rotate;
+    int status = sr_backup_secret_generate(&secret, err);
+    if (status == SR_OK) {
+        sr_backup_secret_pack(secret, packed);
+        status = propose(rotation, &change, actor, err);
+    }
+    sr_secret_wipe(packed, sizeof(packed));
+    sr_backup_secret_free(secret);
+    return status;
+}
+
+int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    Strongroom__BackupCatalog *catalog = NULL;
+    int status = sr_rotation_check_level(rotation, err);
+    status = status == SR_OK ? sr_store_catalog(rotation->options.store, &catalog, err) : status;
+    if (status == SR_OK) {
+        status = catalog->epoch > 0
+                     ? propose_new_secret(rotation, catalog, actor, err)
+                     : sr_err_set(err, SR_REJECTED,
+                                  "there is no archive secret: the cluster makes no backups");
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    if (status == SR_OK) {
+        sr_log(SR_LOG_WARN, "keys", "archives are sealed and signed with other keys",
+               "actor=\"%s\" advice=\"note the fingerprint that strongroom key list shows\"",
+               actor);
+        (void)sr_backup_secret_backfill_time(rotation, err); /* or the leader does */
+    }
+    return status;
+}

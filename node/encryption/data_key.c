@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The life of a data key:
+ *
+ *   active ─► resealing ─► waiting for the turn ─► (new start) ─► retiring ─► destroyed
+ *
+ * Nothing records the step. The keyring, the state and the log each say which keys they have or
+ * need, and the next step follows from that.
+ */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "node/encryption/internal.h"
+
+#define RETRY_MS        3000
+#define LAG_WAIT_MS_MAX ((uint64_t)10 * 60 * 1000)
+
+static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
+                          const char *actor, struct sr_err *err)
+{
+    struct sr_master_keys *master_keys = NULL;
+    int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
+    status =
+        status == SR_OK ? sr_rotation_write(rotation, master_keys, change, actor, err) : status;
+    sr_master_keys_free(master_keys);
+    return status;
+}
+
+int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    int status = sr_rotation_check_level(rotation, err);
+    /* The next frame will begin a segment, and should not wait for one. */
+    status = status == SR_OK ? sr_raftlog_prepare(rotation->options.log, err) : status;
+    status = status == SR_OK ? change_keyring(rotation, SR_KEYRING_ROTATE, actor, err) : status;
+    if (status == SR_OK) {
+        sr_uses_set(rotation, 0);
+    }
+    return status;
+}
+
+static bool is_current(const struct sr_rotation *rotation, const struct sr_store *store)
+{
+    return store != NULL &&
+           sr_store_oldest_key(store) == sr_keyring_active_id(rotation->options.dir->keyring);
+}
+
+/* ---- The state ---- */
+
+/* Whether this node lags, and stages the snapshot of a member. That needs the room on the disk. */
+static bool needs_snapshot(const struct sr_rotation *rotation)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    char path[PATH_MAX + 16];
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].id == rotation->options.dir->member_id && !progress[i].caught_up) {
+            (void)snprintf(path, sizeof(path), "%s/incoming", rotation->options.dir->path);
+            return access(path, F_OK) == 0;
+        }
+    }
+    return false;
+}
+
+static int update_copy(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_reencrypt *reencrypt = &rotation->reencrypt;
+    int status = needs_snapshot(rotation)
+                     ? sr_err_set(err, SR_AGAIN, "this node fetches a snapshot")
+                     : SR_OK;
+    if (status == SR_OK && !is_current(rotation, reencrypt->copy)) {
+        status = sr_reencrypt_discard(reencrypt, err);
+        status = status == SR_OK ? sr_reencrypt_copy(reencrypt, rotation->config, err) : status;
+    }
+    status = status == SR_OK ? sr_reencrypt_catch_up(reencrypt, err) : status;
+    if (status != SR_OK && status != SR_CLOSED) {
+        struct sr_err ignored; /* the next attempt meets it again */
+        (void)sr_reencrypt_discard(reencrypt, &ignored);
+    }
+    return status;
+}
+
+/* The node stops only if the source gives what it needs to start again. If not, the copy stays. */
+static int acquire_restart_lock(struct sr_rotation *rotation, struct sr_err *err)
+{
+    if (sr_rotation_request_restart(rotation, false, err) != SR_OK) {
+        return SR_AGAIN;
+    }
+    if (sr_rotation_now_ms() >= rotation->retry_after_ms) {
+        if (sr_rotation_check_source(rotation, &rotation->rejection) == SR_OK &&
+            sr_rotation_request_restart(rotation, true, &rotation->rejection) == SR_OK) {
+            rotation->is_reencrypted = true;
+            return SR_OK;
+        }
+        rotation->retry_after_ms = sr_rotation_now_ms() + RETRY_MS;
+    }
+    return sr_err_set(err, SR_AGAIN, "%s", rotation->rejection.text);
+}
+
+int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
+{
+    /* There is nothing to copy before the first flush. And others should not wait through a copy.
+     */
+    if (sr_store_durable_index(rotation->options.store) == 0 ||
+        (rotation->has_restart_lock && rotation->reencrypt.copy == NULL)) {
+        return SR_OK;
+    }
+    int status = update_copy(rotation, err);
+    return status == SR_OK && is_current(rotation, rotation->reencrypt.copy)
+               ? acquire_restart_lock(rotation, err)
+               : status;
+}
+
+/* ---- The log ---- */
+
+/* Whether a member is away or behind for a moment, and would need a snapshot if the log forgot now.
+ */
+static bool is_any_member_lagging(const struct sr_rotation *rotation)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if ((!progress[i].up || !progress[i].caught_up) && progress[i].role != SR_ROLE_NONE) {
+            return sr_rotation_now_ms() - rotation->started_ms < LAG_WAIT_MS_MAX;
+        }
+    }
+    return count == 0;
+}
+
+static void truncate_log(struct sr_rotation *rotation)
+{
+    if (!is_any_member_lagging(rotation) &&
+        sr_consensus_truncate_log(rotation->options.consensus, rotation->truncate_index)) {
+        rotation->truncate_index =
+            sr_store_applied_index(rotation->options.store); /* it was not enough */
+    }
+}
+
+static int retire(struct sr_rotation *rotation, struct sr_err *err)
+{
+    int status = sr_reencrypt_discard(&rotation->reencrypt, err);
+    pthread_mutex_lock(&rotation->rotate_mutex);
+    if (status == SR_OK && is_current(rotation, rotation->options.store)) {
+        status = sr_raftlog_reencrypt(rotation->options.log, err);
+        if (status == SR_AGAIN) {
+            truncate_log(rotation);
+            status = SR_OK;
+        } else if (status == SR_OK) {
+            status = change_keyring(rotation, SR_KEYRING_DESTROY, rotation->config->name, err);
+        }
+    }
+    pthread_mutex_unlock(&rotation->rotate_mutex);
+    return status;
+}
+
+int sr_data_key_step(struct sr_rotation *rotation, struct sr_err *err)
+{
+    return is_current(rotation, rotation->options.store) ? retire(rotation, err)
+                                                         : sr_data_key_replace_state(rotation, err);
+}

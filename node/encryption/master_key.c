@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What needs the master key: each change of the keyring. The source is asked anew each time.
+ */
+#include <openssl/crypto.h>
+#include <stdio.h>
+
+#include "node/encryption/internal.h"
+#include "storage/state/audit/audit.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+static int fetch_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
+                             struct sr_err *err)
+{
+    struct sr_master_key_source source = sr_config_master_key(rotation->config);
+    return sr_master_keys_load(&source, &rotation->stop, ret, err);
+}
+
+int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
+                                struct sr_err *err)
+{
+    size_t position = 0;
+    int status = fetch_master_keys(rotation, ret, err);
+    return status == SR_OK
+               ? sr_keyring_find_master_key(rotation->options.dir->keyring, *ret, &position, err)
+               : status;
+}
+
+int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_master_keys *master_keys = NULL;
+    pthread_mutex_lock(&rotation->rotate_mutex);
+    int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
+    pthread_mutex_unlock(&rotation->rotate_mutex);
+    sr_master_keys_free(master_keys);
+    return status;
+}
+
+/* Without an audit log this needs no majority. */
+static int audit(struct sr_rotation *rotation, const char *operation, const char *detail,
+                 const char *actor, struct sr_err *err)
+{
+    if (sr_store_audit_epoch(rotation->options.store) == 0 && !rotation->config->audit.enabled) {
+        return SR_OK;
+    }
+    enum sr_api_error error = sr_proposer_audit(rotation->options.proposer, operation, detail,
+                                                actor, SR_REQUEST_TIMEOUT_MS);
+    return error == SR_API_NONE ? SR_OK
+                                : sr_err_set(err, SR_REJECTED, "the audit log cannot record it: %s",
+                                             sr_api_error_text(error));
+}
+
+int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys *master_keys,
+                      enum sr_keyring_change change, const char *actor, struct sr_err *err)
+{
+    static const struct {
+        const char *operation;
+        const char *done;
+    } names[] = {
+        [SR_KEYRING_REWRAP] = {"keys.rewrap", "a new master key wraps the keyring"},
+        [SR_KEYRING_ROTATE] = {"keys.rotate", "a new data key seals"},
+        [SR_KEYRING_DESTROY] = {"keys.destroy", "former data keys are destroyed"},
+    };
+    const struct sr_datadir *dir = rotation->options.dir;
+    struct sr_keyring_metadata info;
+    char path[PATH_MAX + 16];
+    char detail[128];
+    sr_keyring_metadata(dir->keyring, &info);
+    const struct sr_key_metadata *previous =
+        change == SR_KEYRING_REWRAP
+            ? &info.master_key
+            : &info.data_keys[change == SR_KEYRING_ROTATE ? info.count - 1 : 0];
+    (void)snprintf(detail, sizeof(detail), "kind=%s node=%s former=%s",
+                   change == SR_KEYRING_REWRAP ? "master" : "data", rotation->config->name,
+                   previous->check);
+    (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
+    int status = audit(rotation, names[change].operation, detail, actor, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
+    if (status == SR_OK) {
+        sr_log(SR_LOG_INFO, "keys", names[change].done, "actor=\"%s\" former=%s", actor,
+               previous->check);
+    } else {
+        sr_err_prefix(err,
+                      "the keyring may have changed or not: keep all master keys, and try again");
+        (void)audit(rotation, "keys.failed", detail, actor, NULL);
+    }
+    return status;
+}
+
+/* A key that stays is a failure, since the operator's next step destroys it. But a node whose key
+ * was due may have been faster than its operator. */
+static int handle_unchanged_key(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    if (actor == rotation->config->name) { /* the very text: the node itself asks */
+        return sr_err_set(err, SR_NOT_FOUND, "it is overdue, and its source gives no new one");
+    }
+    if (sr_rotation_now_ms() < atomic_exchange(&rotation->rewrapped_until_ms, 0)) {
+        return SR_OK;
+    }
+    return sr_err_set(
+        err, SR_NOT_FOUND,
+        "the master key stays, as it is the first that its source gives: put a new one in front of "
+        "it. If systemd hands it over, as with the package, restart the node then");
+}
+
+/* A source that makes a key each time would lock the node out. So it is asked twice. */
+int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    struct sr_master_keys *master_keys = NULL;
+    struct sr_master_keys *again = NULL;
+    size_t position = 0;
+    int status = fetch_master_keys(rotation, &master_keys, err);
+    if (status == SR_OK &&
+        sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err) ==
+            SR_OK &&
+        position == 0) {
+        status = handle_unchanged_key(rotation, actor, err);
+    } else if (status == SR_OK) {
+        status = fetch_master_keys(rotation, &again, err);
+        if (status == SR_OK) {
+            status = CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) == 0
+                         ? sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err)
+                         : sr_err_set(err, SR_KEY, "the source gives another master key each time");
+        }
+    }
+    sr_master_keys_free(master_keys);
+    sr_master_keys_free(again);
+    return status;
+}
+
+/* Without being asked, a node takes a new master key only from a source that has its present one,
+ * too. Any other may be a mistake. */
+int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
+{
+    if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {
+        return SR_OK;
+    }
+    int status = sr_rotation_check_source(rotation, err);
+    status = status == SR_OK
+                 ? sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err)
+                 : status;
+    if (status == SR_OK) {
+        rotation->rewrapped_until_ms = sr_rotation_now_ms() + DAY_MS;
+    }
+    return status;
+}

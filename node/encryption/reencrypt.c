@@ -1,0 +1,334 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The snapshot is copied on a thread of low priority, at a limited rate. Following the log must be
+ * faster than the cluster writes, so it takes its pace from that. Both write in small transactions:
+ * a sync of the Raft log waits for all that the disk was given before.
+ */
+#include "node/encryption/reencrypt.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/background.h"
+#include "base/file.h"
+#include "base/rate_limit.h"
+#include "base/shred.h"
+#include "base/thread.h"
+#include "base/tree.h"
+#include "node/datadir/install.h"
+#include "storage/snapshot/snapshot.h"
+#include "storage/state/entry.h"
+
+#define PATH_BYTES (PATH_MAX + 16)
+#define MS_NS      UINT64_C(1000000)
+/* So many entries are applied at a time. A copy that lacks fewer is close behind. */
+#define BATCH_ENTRIES     4
+#define TRANSACTION_BYTES ((size_t)1024 * 1024)
+/* A reader's time is limited. A copy is fast enough to need at most half of it. */
+#define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
+#define CATCH_UP_NS_MAX  (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
+
+static const char *path_of(const struct sr_reencrypt *reencrypt, const char *below,
+                           char out[PATH_BYTES])
+{
+    (void)snprintf(out, PATH_BYTES, "%s/reseal%s", reencrypt->dir->path, below);
+    return out;
+}
+
+static int exchange(const char *one, const char *other, struct sr_err *err)
+{
+    return renameat2(AT_FDCWD, one, AT_FDCWD, other, RENAME_EXCHANGE) == 0
+               ? SR_OK
+               : sr_err_errno(err, SR_IO, errno, "exchange %s and %s (RENAME_EXCHANGE)", one,
+                              other);
+}
+
+/* Make DIR/reseal/state, and find out now whether it can take the place of the state. */
+static int make_workdir(const struct sr_reencrypt *reencrypt, struct sr_err *err)
+{
+    char top[PATH_BYTES];
+    char state[PATH_BYTES];
+    char probe[PATH_BYTES];
+    struct stat ours;
+    struct stat theirs;
+    if (mkdir(path_of(reencrypt, "", top), 0700) != 0 ||
+        mkdir(path_of(reencrypt, "/state", state), 0700) != 0 ||
+        mkdir(path_of(reencrypt, "/probe", probe), 0700) != 0 || stat(top, &ours) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "create %s", top);
+    }
+    if (lstat(reencrypt->dir->state_path, &theirs) != 0 || !S_ISDIR(theirs.st_mode) ||
+        theirs.st_dev != ours.st_dev) {
+        return sr_err_set(err, SR_REJECTED, "%s is a link or a mount point, and cannot be replaced",
+                          reencrypt->dir->state_path);
+    }
+    return exchange(state, probe, err);
+}
+
+/* ---- The snapshot ---- */
+
+struct copy_job {
+    struct sr_reencrypt *reencrypt;
+    struct sr_snapshot_writer_options options;
+    struct sr_rate rate;
+    uint64_t total; /* about how many bytes the snapshot has */
+    uint64_t done;  /* copied, and read back */
+    int status;
+    struct sr_err *err;
+};
+
+static bool pace(void *arg, size_t bytes)
+{
+    struct copy_job *copy_job = arg;
+    copy_job->done += bytes;
+    uint64_t percent = copy_job->done * 50 / (copy_job->total + 1);
+    atomic_store(&copy_job->reencrypt->percent, percent < 99 ? (unsigned)percent : 99);
+    return sr_rate_wait(&copy_job->rate, bytes, copy_job->reencrypt->stop);
+}
+
+static int copy_chunks(struct copy_job *copy_job, struct sr_snapshot_writer *writer,
+                       struct sr_err *err)
+{
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_chunk chunk = {0};
+    int status = sr_snapshot_reader_open(copy_job->reencrypt->store, &reader, err);
+    while (status == SR_OK && !chunk.last) {
+        status = sr_snapshot_reader_next(reader, &chunk, err);
+        if (status == SR_LIMIT) {
+            status = sr_clock_sleep(100, copy_job->reencrypt->stop) ? SR_OK : status;
+        } else if (status == SR_OK) {
+            status = pace(copy_job, chunk.data.size) ? sr_snapshot_writer_put(writer, &chunk, err)
+                                                     : sr_err_set(err, SR_CLOSED, "the node stops");
+        }
+    }
+    sr_snapshot_reader_close(reader);
+    copy_job->total = copy_job->done;
+    return status;
+}
+
+static void *copy_main(void *arg)
+{
+    struct copy_job *copy_job = arg;
+    struct sr_snapshot_writer *writer = NULL;
+    pthread_setname_np(pthread_self(), "sr-reseal");
+    sr_background_thread();
+    int status = sr_snapshot_writer_open(&copy_job->options, &writer, copy_job->err);
+    status = status == SR_OK ? copy_chunks(copy_job, writer, copy_job->err) : status;
+    copy_job->status = status == SR_OK ? sr_snapshot_writer_finish(writer, copy_job->err) : status;
+    sr_snapshot_writer_close(writer);
+    return NULL;
+}
+
+static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_options *store,
+                         uint64_t bytes, uint64_t bytes_per_second, struct sr_err *err)
+{
+    struct copy_job copy_job = {.reencrypt = reencrypt, .total = bytes, .err = err};
+    copy_job.options = (struct sr_snapshot_writer_options){
+        .dir = store->dir,
+        .keyring = store->keyring,
+        .cluster_id = store->cluster_id,
+        .member_id = store->member_id,
+        .map_bytes = store->map_bytes,
+        .disk_reserve_bytes = store->disk_reserve_bytes,
+        .staged_bytes_max = TRANSACTION_BYTES,
+        .throttle = pace,
+        .arg = &copy_job,
+    };
+    uint64_t min_rate = bytes / COPY_SECONDS_MAX;
+    sr_rate_init(&copy_job.rate, bytes_per_second > min_rate ? bytes_per_second : min_rate,
+                 sr_clock_monotonic_ns());
+    pthread_t thread;
+    int number = sr_thread_start(&thread, copy_main, &copy_job);
+    if (number == 0) {
+        pthread_join(thread, NULL);
+    }
+    sr_rate_close(&copy_job.rate);
+    return number == 0 ? copy_job.status : sr_err_errno(err, SR_AGAIN, number, "start a thread");
+}
+
+int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config,
+                      struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    struct sr_store_options options = {
+        .dir = path_of(reencrypt, "/state", path),
+        .keyring = reencrypt->dir->keyring,
+        .cluster_id = reencrypt->dir->cluster_id,
+        .member_id = reencrypt->dir->member_id,
+        .must_exist = true,
+        .map_bytes = config->storage.map_bytes,
+        .memtable_entries_max = config->storage.memtable_entries,
+        .memtable_bytes_max = TRANSACTION_BYTES,
+        .index_buffer_entries_max = config->storage.unindexed_entries,
+        /* The copy gives up before the node has to refuse writes. */
+        .disk_reserve_bytes = 2 * config->storage.disk_reserve_bytes,
+        .check_bytes_max = 1, /* the writer has checked all of it */
+    };
+    const struct sr_store_metrics *metrics = sr_store_metrics(reencrypt->store);
+    uint64_t bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
+    uint64_t free_bytes = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
+    uint64_t copy_bytes = bytes + bytes / 4;
+    if (reencrypt->may_use_reserve && free_bytes < copy_bytes + 2 * options.disk_reserve_bytes) {
+        uint64_t spare = free_bytes > copy_bytes ? (free_bytes - copy_bytes) / 2 : 0;
+        options.disk_reserve_bytes = spare > TRANSACTION_BYTES ? spare : TRANSACTION_BYTES;
+    }
+    uint64_t needed = copy_bytes + options.disk_reserve_bytes;
+    if (free_bytes < needed) {
+        return sr_err_set(err, SR_NO_SPACE,
+                          "a copy of the state needs %" PRIu64
+                          " MiB of free disk, and there are %" PRIu64,
+                          needed >> 20, free_bytes >> 20);
+    }
+    sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
+    int status = make_workdir(reencrypt, err);
+    if (status == SR_OK) {
+        status =
+            copy_snapshot(reencrypt, &options, bytes, config->keys.reseal_bytes_per_second, err);
+    }
+    return status == SR_OK ? sr_store_open(&options, &reencrypt->copy, err) : status;
+}
+
+/* ---- The log ---- */
+
+/* Where the copy began to catch up, and how long it has rested since. */
+struct catch_up {
+    uint64_t copy_index;
+    uint64_t state_index;
+    uint64_t started_ns;
+    uint64_t slept_ns;
+};
+
+/* At full speed the copy would take processors and disk from the clients. So it rests while it is
+ * faster than the state by more than a half, and has worked for more than an eighth of the time. It
+ * does not rest in the second half of the time that it is given. */
+static void throttle(const struct sr_reencrypt *reencrypt, struct catch_up *catch_up)
+{
+    uint64_t done = sr_store_applied_index(reencrypt->copy) - catch_up->copy_index;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    while (now_ns - catch_up->started_ns < CATCH_UP_NS_MAX / 2 &&
+           2 * done > 3 * (sr_store_applied_index(reencrypt->store) - catch_up->state_index) &&
+           catch_up->slept_ns < (now_ns - catch_up->started_ns) / 8 * 7 &&
+           sr_clock_sleep(1, reencrypt->stop)) {
+        uint64_t before_ns = now_ns;
+        now_ns = sr_clock_monotonic_ns();
+        catch_up->slept_ns += now_ns - before_ns;
+    }
+}
+
+int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
+{
+    struct catch_up catch_up = {.copy_index = sr_store_applied_index(reencrypt->copy),
+                                .state_index = sr_store_applied_index(reencrypt->store),
+                                .started_ns = sr_clock_monotonic_ns()};
+    uint64_t until_ns = catch_up.started_ns + CATCH_UP_NS_MAX;
+    while (!atomic_load(reencrypt->stop)) {
+        uint64_t now_ns = sr_clock_monotonic_ns();
+        uint64_t applied = sr_store_applied_index(reencrypt->store);
+        uint64_t last = sr_store_applied_index(reencrypt->copy) + BATCH_ENTRIES;
+        bool durably = now_ns - reencrypt->flushed_ns > SR_FLUSH_INTERVAL_MS * MS_NS;
+        int status = sr_entries_replay(reencrypt->copy, reencrypt->log,
+                                       last < applied ? last : applied, durably, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        reencrypt->flushed_ns = durably ? sr_clock_monotonic_ns() : reencrypt->flushed_ns;
+        sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->copy) + 1);
+        if (!sr_store_has_space(reencrypt->copy)) {
+            return sr_err_set(err, SR_NO_SPACE, "the disk has no room for the copy of the state");
+        }
+        if (last >= applied) {
+            atomic_store(&reencrypt->percent, 100);
+            return SR_OK;
+        }
+        if (now_ns > until_ns) {
+            return sr_err_set(err, SR_TIMEOUT, "clients write faster than the copy can follow");
+        }
+        throttle(reencrypt, &catch_up);
+    }
+    return sr_err_set(err, SR_CLOSED, "the node stops");
+}
+
+/* ---- The end ---- */
+
+static void close_copy(struct sr_reencrypt *reencrypt)
+{
+    sr_store_close(reencrypt->copy);
+    reencrypt->copy = NULL;
+}
+
+/* Keys of subjects must not stay in free blocks (storage/mvcc/erasure/subject_file.h). */
+static void shred_subjects(const struct sr_reencrypt *reencrypt)
+{
+    char path[PATH_BYTES];
+    DIR *dir = opendir(path_of(reencrypt, "/state", path));
+    if (dir == NULL) {
+        return;
+    }
+    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        int fd = strncmp(entry->d_name, "subjects.", strlen("subjects.")) == 0
+                     ? openat(dirfd(dir), entry->d_name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
+                     : -1;
+        if (fd >= 0) {
+            sr_shred(fd);
+            close(fd);
+        }
+    }
+    closedir(dir);
+}
+
+int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    int status = SR_OK;
+    close_copy(reencrypt);
+    atomic_store(&reencrypt->percent, 0);
+    if (access(path_of(reencrypt, "", path), F_OK) == 0) {
+        /* It may hold what the log is asked to forget. And an exchange must be durable before the
+         * old state goes. */
+        sr_consensus_hold(reencrypt->consensus, 1);
+        status = sr_file_sync_dir(reencrypt->dir->path, err);
+        if (status == SR_OK) {
+            shred_subjects(reencrypt);
+        }
+        status = status == SR_OK ? sr_tree_remove_slowly(path, reencrypt->stop, err) : status;
+    }
+    if (status == SR_OK) {
+        sr_consensus_hold(reencrypt->consensus, 0);
+    }
+    return status;
+}
+
+static int compare(struct sr_reencrypt *reencrypt, struct sr_err *err)
+{
+    uint8_t hashes[2][32];
+    int64_t revisions[2];
+    uint64_t indexes[2];
+    sr_store_state_hash(reencrypt->store, hashes[0], &revisions[0], &indexes[0]);
+    sr_store_state_hash(reencrypt->copy, hashes[1], &revisions[1], &indexes[1]);
+    return indexes[0] == indexes[1] && revisions[0] == revisions[1] &&
+                   memcmp(hashes[0], hashes[1], sizeof(hashes[0])) == 0
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "the copy differs from the state at entry %" PRIu64,
+                            indexes[0]);
+}
+
+int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    path_of(reencrypt, "/state", path);
+    int status = sr_entries_replay(reencrypt->copy, reencrypt->log,
+                                   sr_store_applied_index(reencrypt->store), true, err);
+    status = status == SR_OK ? compare(reencrypt, err) : status;
+    close_copy(reencrypt);
+    /* What is left of a member's snapshot may need the old key. */
+    status = status == SR_OK ? sr_incoming_discard(reencrypt->dir, err) : status;
+    status = status == SR_OK ? sr_file_sync_dir(path, err) : status;
+    status = status == SR_OK ? exchange(path, reencrypt->dir->state_path, err) : status;
+    status = status == SR_OK ? sr_file_sync_parent(path, err) : status;
+    return status == SR_OK ? sr_file_sync_dir(reencrypt->dir->path, err) : status;
+}

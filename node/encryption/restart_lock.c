@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Acquires the restart lock (node/cluster/restart_lock.h) for the restart that installs a new data
+ * key, and releases it after any planned stop.
+ */
+#include "node/cluster/restart_lock.h"
+#include "node/cluster/safety_rules.h"
+#include "node/encryption/internal.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/cluster_command.h"
+
+/* The lock is kept this long after a start, while clients reconnect. It is also kept this long
+ * after it was acquired, so that a drain has time to begin. */
+#define LOCK_HOLD_MS_MIN 2000
+/* A member that has not come back by then counts as any other that is down. It is longer than any
+ * client.drain_timeout_ms. */
+#define LOCK_HOLD_MS_MAX ((uint64_t)15 * 60 * 1000)
+/* The leader tells each second how far the members are. */
+#define PROGRESS_AGE_MS_MAX 2000
+
+static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member,
+                   struct sr_err *err)
+{
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.expected_epoch = epoch;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
+    change.restarting = member;
+    return sr_rotation_outcome(sr_proposer_change(rotation->options.proposer, &change,
+                                                  rotation->config->name, SR_REQUEST_TIMEOUT_MS),
+                               err);
+}
+
+/* The rule of a drain holds. But if all members are healthy, no better time will come: a cluster of
+ * one or two pauses. */
+static int check_safe_to_restart(struct sr_rotation *rotation,
+                                 const Strongroom__Membership *membership, struct sr_err *err)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    struct sr_zone_member members[SR_MEMBERS_MAX];
+    char reason[SR_RULE_TEXT_MAX];
+    uint64_t self = rotation->options.dir->member_id;
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    if (age_ms > PROGRESS_AGE_MS_MAX || sr_cluster_member(membership, self) == NULL) {
+        return sr_err_set(err, SR_AGAIN, "no leader tells how the members are");
+    }
+    if (sr_removal_is_pending(membership, progress, count)) {
+        return sr_rotation_outcome(SR_API_MEMBER_LEAVING, err);
+    }
+    sr_restart_lock_health(membership, progress, count, self, members);
+    bool all_healthy = true;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (members[i].id == self && !members[i].healthy) {
+            return sr_err_set(err, SR_AGAIN, "this node has to catch up first");
+        }
+        all_healthy = all_healthy && (members[i].healthy || !members[i].voter);
+    }
+    if (!all_healthy &&
+        sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
+                          (int)rotation->config->cluster.zones_min, reason) != SR_RULE_NONE) {
+        return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", reason);
+    }
+    return SR_OK;
+}
+
+/* Get the membership, which the caller frees, and record when its epoch was first seen. */
+static int read_membership(struct sr_rotation *rotation, Strongroom__Membership **ret,
+                           struct sr_err *err)
+{
+    int status = sr_store_membership(rotation->options.store, ret, err);
+    if (status == SR_OK && (*ret)->epoch != rotation->lock_epoch) {
+        rotation->lock_epoch = (*ret)->epoch;
+        rotation->lock_since_ms = sr_rotation_now_ms();
+    }
+    return status;
+}
+
+/* SR_OK: this node may stop, according to the membership at rotation->lock_epoch. */
+static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
+{
+    Strongroom__Membership *membership = NULL;
+    int status = read_membership(rotation, &membership, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__MemberInfo *holder =
+        sr_restart_lock_holder(membership, rotation->options.dir->member_id);
+    if (atomic_load(rotation->options.stopping)) {
+        status = sr_rotation_outcome(SR_API_STOPPED, err);
+    } else if (holder != NULL &&
+               sr_rotation_now_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
+        status = sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
+    } else {
+        status = sr_rotation_check_level(rotation, err) == SR_OK
+                     ? check_safe_to_restart(rotation, membership, err)
+                     : SR_AGAIN;
+    }
+    strongroom__membership__free_unpacked(membership, NULL);
+    return status;
+}
+
+int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, struct sr_err *err)
+{
+    int status = check_restart(rotation, err);
+    if (status != SR_OK || !acquire) {
+        return status;
+    }
+    status = propose(rotation, rotation->lock_epoch, rotation->options.dir->member_id, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    /* A member that received SIGTERM before it saw our lock does not wait for us. Check again when
+     * the leader has had time to report it. */
+    (void)sr_clock_sleep(rotation->config->peer.election_timeout_ms, &rotation->stop);
+    return check_restart(rotation, err);
+}
+
+static bool is_caught_up(const struct sr_rotation *rotation)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].id == rotation->options.dir->member_id) {
+            return progress[i].caught_up && age_ms <= PROGRESS_AGE_MS_MAX;
+        }
+    }
+    return false;
+}
+
+void sr_rotation_release_lock(struct sr_rotation *rotation)
+{
+    Strongroom__Membership *membership = NULL;
+    struct sr_err err;
+    if (read_membership(rotation, &membership, &err) != SR_OK) {
+        return;
+    }
+    uint64_t now_ms = sr_rotation_now_ms();
+    rotation->has_restart_lock = membership->restarting == rotation->options.dir->member_id;
+    if (rotation->has_restart_lock && !atomic_load(rotation->options.stopping) &&
+        is_caught_up(rotation) && rotation->serving_since_ms != 0 &&
+        now_ms >= rotation->serving_since_ms + LOCK_HOLD_MS_MIN &&
+        now_ms >= rotation->lock_since_ms + LOCK_HOLD_MS_MIN) {
+        (void)propose(rotation, membership->epoch, 0, &err); /* or in the next round */
+    }
+    strongroom__membership__free_unpacked(membership, NULL);
+}

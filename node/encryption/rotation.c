@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The thread that looks after the keys, and what all kinds of them have in common.
+ */
+#include "node/encryption/rotation.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/thread.h"
+#include "node/encryption/internal.h"
+#include "proto/level.h"
+
+#define ROUND_MS  250
+#define SECOND_MS UINT64_C(1000)
+#define MINUTE_MS (60 * SECOND_MS)
+/* The pause after a failure doubles up to this. */
+#define PAUSE_MS_MAX (60 * MINUTE_MS)
+
+/* It outlives the start that follows it. Otherwise the node would start anew again and again. */
+static struct sr_err install_failure;
+
+int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err)
+{
+    return sr_controller_feature_level(rotation->options.controller) >= SR_FEATURE_LEVEL_AUDIT
+               ? SR_OK
+               : sr_err_set(err, SR_REJECTED, "not all members are known to be at feature level %d",
+                            SR_FEATURE_LEVEL_AUDIT);
+}
+
+int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err)
+{
+    return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
+}
+
+/* Note what keeps keys of @kind from changing, and log it once. */
+static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int status,
+                        const struct sr_err *err)
+{
+    pthread_mutex_lock(&rotation->mutex);
+    bool is_new = status != SR_OK && strcmp(rotation->blockers[kind].text, err->text) != 0;
+    rotation->blockers[kind] = status == SR_OK ? (struct sr_err){0} : *err;
+    pthread_mutex_unlock(&rotation->mutex);
+    if (is_new && !atomic_load(&rotation->stop)) {
+        sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "keys", "a change of keys waits",
+               "kind=%s reason=\"%s\"", sr_key_kind_name(kind), err->text);
+    }
+}
+
+/* A node that has just started does not know the cluster's feature level yet. */
+static void await_level(struct sr_rotation *rotation)
+{
+    while (!atomic_load(&rotation->stop) &&
+           sr_controller_feature_level(rotation->options.controller) == 0 &&
+           sr_rotation_now_ms() - rotation->started_ms < 3 * SECOND_MS) {
+        (void)sr_clock_sleep(ROUND_MS, &rotation->stop);
+    }
+}
+
+int sr_rotation_rotate(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
+                       struct sr_err *err)
+{
+    sr_check(kind <= SR_BACKUP_SECRET_KEY);
+    pthread_mutex_lock(&rotation->rotate_mutex);
+    await_level(rotation);
+    int status = atomic_load(&rotation->stop) ? sr_rotation_outcome(SR_API_STOPPED, err)
+                 : kind == SR_MASTER_KEY      ? sr_master_key_rewrap(rotation, actor, err)
+                 : kind == SR_DATA_KEY        ? sr_data_key_rotate(rotation, actor, err)
+                                              : sr_backup_secret_rotate(rotation, actor, err);
+    pthread_mutex_unlock(&rotation->rotate_mutex);
+    if (status == SR_OK) {
+        set_blocker(rotation, kind, status, err);
+    }
+    return status;
+}
+
+/* ---- The thread ---- */
+
+static int rotate_if_due(struct sr_rotation *rotation, enum sr_key_kind kind, struct sr_err *err)
+{
+    return sr_rotation_is_due(rotation, kind)
+               ? sr_rotation_rotate(rotation, kind, rotation->config->name, err)
+               : SR_OK;
+}
+
+static int maintain_data_key(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_keyring_metadata info;
+    sr_keyring_metadata(rotation->options.dir->keyring, &info);
+    return info.count > 1 ? sr_data_key_step(rotation, err)
+                          : rotate_if_due(rotation, SR_DATA_KEY, err);
+}
+
+static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(rotation->options.consensus, &info);
+    if (!info.is_leader || sr_rotation_check_level(rotation, err) != SR_OK) {
+        return SR_OK;
+    }
+    int status = sr_backup_secret_backfill_time(rotation, err);
+    return status == SR_OK ? rotate_if_due(rotation, SR_BACKUP_SECRET_KEY, err) : status;
+}
+
+/* What is done again and again for one kind of key. */
+struct task {
+    int (*run)(struct sr_rotation *rotation, struct sr_err *err);
+    uint64_t interval_ms;
+    uint64_t pause_ms;
+    uint64_t done_ms;
+};
+
+static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct task *task)
+{
+    struct sr_err err = {0};
+    pthread_mutex_lock(&rotation->mutex);
+    if (rotation->blockers[kind].text[0] == 0) {
+        task->pause_ms = task->interval_ms; /* also after a change on request */
+    }
+    pthread_mutex_unlock(&rotation->mutex);
+    if (sr_rotation_now_ms() - task->done_ms < task->pause_ms) {
+        return;
+    }
+    int status = task->run(rotation, &err);
+    set_blocker(rotation, kind, status, &err);
+    uint64_t longer_ms = 2 * task->pause_ms + SECOND_MS;
+    task->pause_ms = status == SR_AGAIN         ? task->interval_ms
+                     : longer_ms < PAUSE_MS_MAX ? longer_ms
+                                                : PAUSE_MS_MAX;
+    task->done_ms = sr_rotation_now_ms();
+}
+
+static void save_uses(struct sr_rotation *rotation)
+{
+    pthread_mutex_lock(&rotation->rotate_mutex);
+    sr_uses_save(rotation);
+    pthread_mutex_unlock(&rotation->rotate_mutex);
+}
+
+static void *rotation_main(void *arg)
+{
+    struct sr_rotation *rotation = arg;
+    struct task tasks[] = {
+        [SR_MASTER_KEY] = {.run = sr_master_key_maintain, .interval_ms = SECOND_MS},
+        [SR_DATA_KEY] = {.run = maintain_data_key,
+                         .pause_ms = PAUSE_MS_MAX,
+                         .done_ms = rotation->started_ms},
+        [SR_BACKUP_SECRET_KEY] = {.run = maintain_backup_secret, .interval_ms = SECOND_MS}};
+    uint64_t saved_ms = rotation->started_ms;
+    struct sr_err err;
+    (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step meets an error again */
+    while (!rotation->is_reencrypted && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
+        sr_rotation_release_lock(rotation);
+        bool is_defragmenting = sr_defragment_step(rotation);
+        for (enum sr_key_kind kind = SR_MASTER_KEY;
+             kind <= SR_BACKUP_SECRET_KEY && !rotation->is_reencrypted; kind++) {
+            if (kind != SR_DATA_KEY || !is_defragmenting) {
+                run_task(rotation, kind, &tasks[kind]);
+            }
+        }
+        if (sr_rotation_now_ms() - saved_ms > MINUTE_MS) {
+            saved_ms = sr_rotation_now_ms();
+            save_uses(rotation);
+        }
+    }
+    if (rotation->is_reencrypted) {
+        rotation->options.on_reencrypted(rotation->options.arg);
+    }
+    while (rotation->is_reencrypted && sr_reencrypt_catch_up(&rotation->reencrypt, &err) == SR_OK) {
+        (void)sr_clock_sleep(ROUND_MS, &rotation->stop); /* the clients drain */
+    }
+    return NULL;
+}
+
+struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
+                                      const struct sr_config *config)
+{
+    struct sr_rotation *rotation = sr_zalloc(sizeof(*rotation));
+    rotation->options = *options;
+    rotation->started_ms = sr_rotation_now_ms();
+    rotation->truncate_index = sr_raftlog_last_retired_key_index(options->log);
+    rotation->reencrypt = (struct sr_reencrypt){.dir = options->dir,
+                                                .store = options->store,
+                                                .log = options->log,
+                                                .consensus = options->consensus,
+                                                .stop = &rotation->stop};
+    pthread_mutex_init(&rotation->rotate_mutex, NULL);
+    pthread_mutex_init(&rotation->mutex, NULL);
+    sr_rotation_configure(rotation, config);
+    rotation->blockers[SR_DATA_KEY] = install_failure;
+    install_failure = (struct sr_err){0};
+    sr_uses_load(rotation);
+    sr_check(sr_thread_start(&rotation->thread, rotation_main, rotation) == 0);
+    pthread_setname_np(rotation->thread, "sr-keys");
+    return rotation;
+}
+
+void sr_rotation_set_serving(struct sr_rotation *rotation)
+{
+    rotation->serving_since_ms = sr_rotation_now_ms();
+}
+
+void sr_rotation_stop(struct sr_rotation *rotation)
+{
+    if (rotation != NULL) {
+        atomic_store(&rotation->stop, true);
+        pthread_join(rotation->thread, NULL);
+        pthread_mutex_lock(&rotation->rotate_mutex); /* a change on request may still run */
+        pthread_mutex_unlock(&rotation->rotate_mutex);
+    }
+}
+
+void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
+{
+    struct sr_err err;
+    if (rotation == NULL) {
+        return;
+    }
+    if (is_healthy) {
+        save_uses(rotation);
+    }
+    if (is_healthy && rotation->is_reencrypted) {
+        if (sr_reencrypt_install(&rotation->reencrypt, &err) == SR_OK) {
+            sr_log(SR_LOG_INFO, "keys", "the resealed state is in place", "");
+        } else {
+            sr_log(SR_LOG_ERROR, "keys", "the resealed state is not taken", "reason=\"%s\"",
+                   err.text);
+            install_failure = err;
+        }
+    }
+    sr_store_close(rotation->reencrypt.copy);
+    pthread_mutex_destroy(&rotation->rotate_mutex);
+    pthread_mutex_destroy(&rotation->mutex);
+    sr_free(rotation);
+}

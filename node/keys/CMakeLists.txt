@@ -1,4 +1,0 @@
-# Keys that change while the node serves.
-strongroom_library(sr_rotation
-    SOURCES archive_secret.c data_key.c defragment.c key_list.c master_key.c reseal.c rotation.c turn.c uses.c
-    LINK sr_cluster sr_consensus sr_proposer)

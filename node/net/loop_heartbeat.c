@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Each loop writes the time into a slot of its own. Nobody takes a lock.
+ */
+#include "node/net/loop_heartbeat.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+
+#define SLOTS 32 /* more than a node has loops */
+
+static struct slot {
+    atomic_int thread;      /* 0: the slot is free */
+    _Atomic uint64_t at_ns; /* 0: no beat yet */
+} slots[SLOTS];
+static _Thread_local struct slot *own;
+
+void sr_loop_heartbeat(void)
+{
+    for (size_t i = 0; own == NULL && i < SLOTS; i++) {
+        int none = 0;
+        if (atomic_compare_exchange_strong(&slots[i].thread, &none, gettid())) {
+            own = &slots[i];
+        }
+    }
+    if (own != NULL) {
+        atomic_store(&own->at_ns, sr_clock_monotonic_ns());
+    }
+}
+
+void sr_loop_heartbeat_stop(void)
+{
+    if (own != NULL) {
+        atomic_store(&own->at_ns, 0);
+        atomic_store(&own->thread, 0);
+        own = NULL;
+    }
+}
+
+/* Loops read mapped pages, so a slow disk can hold them. A restart would not help. */
+static bool waits_for_disk(int thread)
+{
+    char text[64];
+    (void)snprintf(text, sizeof(text), "/proc/self/task/%d/stat", thread);
+    FILE *file = fopen(text, "re");
+    if (file == NULL) {
+        return false;
+    }
+    bool waits = fgets(text, sizeof(text), file) != NULL && strstr(text, ") D ") != NULL;
+    (void)fclose(file);
+    return waits;
+}
+
+bool sr_loop_heartbeat_is_missing(uint64_t limit_ns)
+{
+    for (size_t i = 0; i < SLOTS; i++) {
+        uint64_t at_ns = atomic_load(&slots[i].at_ns);
+        if (at_ns != 0 && sr_clock_monotonic_ns() > at_ns + limit_ns &&
+            !waits_for_disk(atomic_load(&slots[i].thread))) {
+            return true;
+        }
+    }
+    return false;
+}

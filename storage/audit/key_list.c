@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists the keys of requests, and searches such lists.
+ */
+#include "storage/audit/key_list.h"
+
+#include <string.h>
+
+#include "proto/limits.h"
+
+static const struct sr_bytes single_key = {0};
+static const struct sr_bytes no_end = {(const uint8_t *)"", 1};
+
+static struct sr_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return (struct sr_bytes){data.data, data.len};
+}
+
+static void add_bound(struct sr_buf *keys, struct sr_bytes bound)
+{
+    uint8_t varint[10];
+    size_t size = bound.size <= SR_KEY_BYTES_MAX ? bound.size : SR_KEY_BYTES_MAX + 1;
+    sr_buf_append(keys, varint, (size_t)(sr_put_varint(varint, size) - varint));
+    sr_buf_append(keys, bound.data, size);
+}
+
+void sr_audit_keys_add(struct sr_buf *keys, enum sr_audit_use use, struct sr_bytes begin,
+                       struct sr_bytes end)
+{
+    sr_buf_append_u8(keys, (uint8_t)use);
+    add_bound(keys, begin);
+    add_bound(keys, end);
+}
+
+void sr_audit_keys_add_prefix(struct sr_buf *keys, enum sr_audit_use use, struct sr_bytes prefix)
+{
+    struct sr_bytes end = {prefix.data,
+                           prefix.size < SR_KEY_BYTES_MAX ? prefix.size : SR_KEY_BYTES_MAX};
+    while (end.size > 0 && end.data[end.size - 1] == 0xff) {
+        end.size--;
+    }
+    sr_audit_keys_add(keys, use, prefix, end.size > 0 ? end : no_end);
+    if (end.size > 0) {
+        keys->data[keys->size - 1]++;
+    }
+}
+
+static void add_write(struct sr_buf *keys, enum sr_audit_use use, bool also_reads,
+                      struct sr_bytes begin, struct sr_bytes end)
+{
+    if (also_reads) {
+        sr_audit_keys_add(keys, SR_AUDIT_READ, begin, end);
+    }
+    sr_audit_keys_add(keys, use, begin, end);
+}
+
+static void add_branch(struct sr_buf *keys, Etcdserverpb__RequestOp *const *ops, size_t count,
+                       struct sr_reader *path)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            sr_audit_keys_of_txn(keys, ops[i]->request_txn, path);
+        } else if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET) {
+            (void)sr_audit_keys_of(keys,
+                                   (const ProtobufCMessage *)ops[i]->request_range); /* a union */
+        }
+    }
+}
+
+void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *txn,
+                          struct sr_reader *path)
+{
+    bool succeeded = path != NULL && sr_read_u8(path) != 0;
+    for (size_t i = 0; i < txn->n_compare; i++) {
+        sr_audit_keys_add(keys, SR_AUDIT_COMPARE, bytes_of(txn->compare[i]->key),
+                          bytes_of(txn->compare[i]->range_end));
+    }
+    if (succeeded || path == NULL) {
+        add_branch(keys, txn->success, txn->n_success, path);
+    }
+    if (!succeeded) {
+        add_branch(keys, txn->failure, txn->n_failure, path);
+    }
+}
+
+bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
+{
+    if (request->descriptor == &etcdserverpb__put_request__descriptor) {
+        const Etcdserverpb__PutRequest *put = (const void *)request;
+        add_write(keys, SR_AUDIT_PUT, put->prev_kv, bytes_of(put->key), single_key);
+    } else if (request->descriptor == &etcdserverpb__range_request__descriptor) {
+        const Etcdserverpb__RangeRequest *range = (const void *)request;
+        sr_audit_keys_add(keys, SR_AUDIT_READ, bytes_of(range->key), bytes_of(range->range_end));
+    } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
+        const Etcdserverpb__DeleteRangeRequest *range = (const void *)request;
+        add_write(keys, SR_AUDIT_DELETE, range->prev_kv, bytes_of(range->key),
+                  bytes_of(range->range_end));
+    } else if (request->descriptor == &etcdserverpb__txn_request__descriptor) {
+        sr_audit_keys_of_txn(keys, (const void *)request, NULL);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+bool sr_audit_keys_next(struct sr_reader *reader, struct sr_audit_key *ret)
+{
+    ret->use = (enum sr_audit_use)sr_read_u8(reader);
+    ret->begin = sr_read_bytes(reader, sr_read_varint(reader));
+    ret->end = sr_read_bytes(reader, sr_read_varint(reader));
+    return !reader->failed;
+}
+
+struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max)
+{
+    struct sr_reader ahead = *reader;
+    struct sr_audit_key key;
+    size_t size = 0;
+    if (sr_reader_left(reader) <= bytes_max) {
+        return sr_read_bytes(reader, sr_reader_left(reader));
+    }
+    while (sr_audit_keys_next(&ahead, &key) &&
+           (size == 0 || ahead.offset - reader->offset <= bytes_max)) {
+        size = ahead.offset - reader->offset;
+    }
+    return sr_read_bytes(reader, size);
+}
+
+bool sr_audit_keys_truncate(struct sr_buf *keys, size_t bytes_max)
+{
+    struct sr_reader reader = sr_reader_of(keys->data, keys->size);
+    struct sr_audit_key key;
+    if (keys->size <= bytes_max) {
+        return false;
+    }
+    keys->size = sr_audit_keys_take(&reader, bytes_max).size;
+    reader = sr_reader_of(keys->data, keys->size);
+    if (keys->size > bytes_max && sr_audit_keys_next(&reader, &key)) {
+        struct sr_buf first = {0};
+        size_t max = bytes_max / 2 - 8;
+        key.begin.size = key.begin.size < max ? key.begin.size : max;
+        key.end.size = key.end.size < max ? key.end.size : max;
+        sr_audit_keys_add(&first, key.use, key.begin, key.end);
+        sr_buf_wipe(keys);
+        *keys = first;
+    }
+    return true;
+}
+
+bool sr_audit_keys_match(struct sr_bytes keys, struct sr_bytes wanted, bool is_prefix)
+{
+    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
+    struct sr_audit_key key;
+    while (sr_audit_keys_next(&reader, &key)) {
+        if (is_prefix && key.begin.size > wanted.size) {
+            key.begin.size = wanted.size;
+        }
+        int order = sr_bytes_compare(key.begin, wanted);
+        if (order == 0 || (order < 0 && (sr_bytes_equal(key.end, no_end) ||
+                                         sr_bytes_compare(wanted, key.end) < 0))) {
+            return true;
+        }
+    }
+    return false;
+}

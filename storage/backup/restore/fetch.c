@@ -1,0 +1,338 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Downloads one archive, and checks each group of 8 MiB as soon as it is complete.
+ *
+ *   keep the whole groups that match ──► download the rest ──► compare each group
+ *                                               ▲                     │ one differs
+ *                                               └──── once more ──────┘
+ */
+#include "storage/backup/restore/fetch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/file.h"
+#include "base/write_behind.h"
+
+#define CHUNK_BYTES ((size_t)256 * 1024)
+#define NO_GROUP    SIZE_MAX
+
+struct download {
+    struct sr_fetch *fetch;
+    const struct sr_manifest *manifest;
+    int fd;
+    uint64_t size;        /* that the manifest says */
+    uint64_t offset;      /* end of what is there */
+    EVP_MD_CTX *digest;   /* of the current group */
+    bool differs;         /* the group that has just ended does not match */
+    size_t retried_group; /* the group that was downloaded again; NO_GROUP: none yet */
+    struct sr_write_behind write_behind;
+};
+
+/* ---- Paths ---- */
+
+int sr_fetch_path(const struct sr_fetch *fetch, const struct sr_manifest *manifest,
+                  char ret_path[PATH_MAX], struct sr_err *err)
+{
+    int size = snprintf(ret_path, PATH_MAX, "%s/%s", fetch->dir, manifest->body->object);
+    if (size < 0 || size + 8 >= PATH_MAX) {
+        return sr_err_set(err, SR_INVALID, "%s: too long a path", fetch->dir);
+    }
+    for (char *at = ret_path + strlen(fetch->dir) + 1; *at != '\0'; at++) {
+        *at = (char)(*at == '/' ? '-' : *at);
+    }
+    return SR_OK;
+}
+
+static void part_path(const char *path, char ret_path[PATH_MAX + 8])
+{
+    snprintf(ret_path, PATH_MAX + 8, "%s.part", path);
+}
+
+/* ---- Groups ---- */
+
+static void begin_group(struct download *download)
+{
+    sr_check(EVP_DigestInit_ex2(download->digest, EVP_sha256(), NULL) == 1);
+}
+
+static size_t group_at(uint64_t offset)
+{
+    return (size_t)(offset / SR_ARCHIVE_GROUP_BYTES);
+}
+
+static uint64_t group_end(const struct download *download, size_t group)
+{
+    uint64_t end = ((uint64_t)group + 1) * SR_ARCHIVE_GROUP_BYTES;
+    return end < download->size ? end : download->size;
+}
+
+/* Whether the group that has just been completed matches the manifest. */
+static bool group_matches(struct download *download, size_t group)
+{
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    sr_check(group < download->manifest->body->n_groups);
+    sr_check(EVP_DigestFinal_ex(download->digest, sum, NULL) == 1);
+    begin_group(download);
+    return memcmp(sum, download->manifest->body->groups[group].data, SR_ARCHIVE_DIGEST_BYTES) == 0;
+}
+
+/* ---- What is there from before ---- */
+
+static int read_group(struct download *download, uint64_t end, uint8_t *chunk, uint64_t *ret_at,
+                      struct sr_err *err)
+{
+    uint64_t at = *ret_at;
+    while (at < end) {
+        uint64_t left = end - at;
+        int64_t got =
+            sr_file_pread(download->fd, chunk, left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES, at);
+        if (got < 0) {
+            return sr_err_errno(err, SR_IO, (int)-got, "read what is there");
+        }
+        if (got == 0) {
+            break;
+        }
+        sr_check(EVP_DigestUpdate(download->digest, chunk, (size_t)got) == 1);
+        at += (uint64_t)got;
+    }
+    *ret_at = at;
+    return SR_OK;
+}
+
+static int check_stopping(const struct sr_fetch *fetch, struct sr_err *err)
+{
+    return fetch->stopping != NULL && atomic_load(fetch->stopping)
+               ? sr_err_set(err, SR_CLOSED, "it is to stop")
+               : SR_OK;
+}
+
+/* Keep the whole groups at the beginning that match, and cut off the rest. */
+static int keep_groups(struct download *download, struct sr_err *err)
+{
+    uint8_t *chunk = sr_alloc(CHUNK_BYTES);
+    bool matches = true;
+    int status = SR_OK;
+    begin_group(download);
+    while (status == SR_OK && matches && download->offset < download->size) {
+        size_t group = group_at(download->offset);
+        uint64_t end = group_end(download, group);
+        uint64_t at = download->offset;
+        status = check_stopping(download->fetch, err);
+        if (status == SR_OK) {
+            status = read_group(download, end, chunk, &at, err);
+        }
+        matches = status == SR_OK && at == end && group_matches(download, group);
+        download->offset = matches ? end : download->offset;
+    }
+    sr_free(chunk);
+    if (status == SR_OK && ftruncate(download->fd, (off_t)download->offset) != 0) {
+        status = sr_err_errno(err, SR_IO, errno, "cut what does not fit");
+    }
+    begin_group(download);
+    download->fetch->kept_bytes += download->offset;
+    return status;
+}
+
+/* ---- What is fetched ---- */
+
+static int write_chunk(struct download *download, const uint8_t *data, size_t size,
+                       struct sr_err *err)
+{
+    int failed = sr_file_pwrite(download->fd, data, size, download->offset);
+    if (failed == 0 && download->fetch->is_background) {
+        failed = sr_write_behind_to(&download->write_behind, download->offset + size);
+    }
+    if (failed != 0) {
+        return sr_err_errno(err, SR_IO, -failed, "write");
+    }
+    sr_check(EVP_DigestUpdate(download->digest, data, size) == 1);
+    size_t group = group_at(download->offset);
+    download->offset += size;
+    if (download->offset == group_end(download, group) && !group_matches(download, group)) {
+        download->differs = true;
+        download->offset = (uint64_t)group * SR_ARCHIVE_GROUP_BYTES;
+        return sr_err_set(err, SR_CORRUPT, "it differs");
+    }
+    return SR_OK;
+}
+
+static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
+{
+    struct download *download = arg;
+    struct sr_fetch *fetch = download->fetch;
+    const uint8_t *at = data;
+    int status = check_stopping(fetch, err);
+    fetch->fetched_bytes += size;
+    while (status == SR_OK && size > 0) {
+        uint64_t space = group_end(download, group_at(download->offset)) - download->offset;
+        size_t part = size < space ? size : (size_t)space;
+        if (download->offset == download->size) {
+            static const uint8_t none[SR_MANIFEST_HASH_BYTES];
+            return sr_manifest_check_object(download->manifest, download->size + 1, none, err);
+        }
+        status = write_chunk(download, at, part, err);
+        at += part;
+        size -= part;
+    }
+    if (status == SR_OK && fetch->progress != NULL) {
+        fetch->progress(fetch->arg, download->manifest, download->offset);
+    }
+    return status;
+}
+
+/* The object ends before @offset. Find out how long it is. */
+static int diagnose_short_object(const struct download *download, struct sr_err *err)
+{
+    static const uint8_t none[SR_MANIFEST_HASH_BYTES];
+    const char *name = download->manifest->body->object;
+    struct sr_target_object object;
+    int status = sr_target_head(download->fetch->target, name, &object, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    return object.size < download->size
+               ? sr_manifest_check_object(download->manifest, object.size, none, err)
+               : sr_err_set(err, SR_AGAIN, "%s: it changed while it was fetched", name);
+}
+
+static int reject_group(const struct download *download, struct sr_err *err)
+{
+    return sr_err_set(err, SR_CORRUPT,
+                      "edited: %s has other bytes between %" PRIu64 " and %" PRIu64
+                      " than its manifest says, also when fetched again",
+                      download->manifest->body->object, download->offset,
+                      group_end(download, download->retried_group));
+}
+
+/* Go back to the start of a group that differs. SR_OK: download again from there. */
+static int rewind_group(struct download *download, struct sr_err *err)
+{
+    size_t group = group_at(download->offset);
+    download->differs = false;
+    if (group == download->retried_group) {
+        return reject_group(download, err);
+    }
+    download->retried_group = group;
+    if (ftruncate(download->fd, (off_t)download->offset) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "cut what does not fit");
+    }
+    begin_group(download);
+    sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
+    return SR_OK;
+}
+
+static int download_rest(struct download *download, struct sr_err *err)
+{
+    static const uint8_t none[SR_MANIFEST_HASH_BYTES];
+    struct sr_target *target = download->fetch->target;
+    const char *name = download->manifest->body->object;
+    struct sr_err local = {0};
+    int status = SR_OK;
+    do {
+        status = sr_target_get(target, name, download->offset, 0, on_data, download, &local);
+    } while (download->differs && (status = rewind_group(download, &local)) == SR_OK);
+    if (status == SR_INVALID && download->offset > 0) {
+        status = diagnose_short_object(download, &local);
+    }
+    if (status == SR_NOT_FOUND) {
+        return sr_err_set(err, status, "truncated: %s is not there, although its manifest is (%s)",
+                          name, local.text);
+    }
+    if (status == SR_OK && download->offset < download->size) {
+        return sr_manifest_check_object(download->manifest, download->offset, none, err);
+    }
+    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", local.text);
+}
+
+/* ---- One archive ---- */
+
+static int fetch_into(struct download *download, const char *part, const char *path,
+                      struct sr_err *err)
+{
+    download->fd = open(part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (download->fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "open %s", part);
+    }
+    int status = keep_groups(download, err);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "%s", part);
+    }
+    if (download->offset < download->size) {
+        sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
+        status = download_rest(download, err);
+    }
+    if (status == SR_OK && rename(part, path) != 0) {
+        status = sr_err_errno(err, SR_IO, errno, "rename %s", part);
+    }
+    return status;
+}
+
+int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest, struct sr_err *err)
+{
+    struct download download = {.fetch = fetch,
+                                .manifest = manifest,
+                                .fd = -1,
+                                .size = manifest->body->size,
+                                .retried_group = NO_GROUP};
+    char path[PATH_MAX];
+    char part[PATH_MAX + 8];
+    int status = sr_fetch_path(fetch, manifest, path, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    part_path(path, part);
+    /* Check a complete file again, just like a partial one. */
+    if (rename(path, part) != 0 && errno != ENOENT) {
+        return sr_err_errno(err, SR_IO, errno, "rename %s", path);
+    }
+    download.digest = EVP_MD_CTX_new();
+    sr_check(download.digest != NULL);
+    status = fetch_into(&download, part, path, err);
+    EVP_MD_CTX_free(download.digest);
+    if (download.fd >= 0) {
+        close(download.fd);
+    }
+    return status;
+}
+
+/* ---- Room ---- */
+
+static uint64_t size_of(const char *path)
+{
+    struct stat info;
+    return lstat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
+}
+
+int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
+                   size_t count, uint64_t *ret_needed, uint64_t *ret_free, struct sr_err *err)
+{
+    struct statvfs disk;
+    uint64_t needed = 0;
+    for (size_t i = 0; i < count; i++) {
+        char path[PATH_MAX];
+        char part[PATH_MAX + 8];
+        int status = sr_fetch_path(fetch, manifests[i], path, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        part_path(path, part);
+        uint64_t present = size_of(path) + size_of(part);
+        needed += present < manifests[i]->body->size ? manifests[i]->body->size - present : 0;
+    }
+    if (statvfs(fetch->dir, &disk) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "look at the disk of %s", fetch->dir);
+    }
+    *ret_needed = needed;
+    *ret_free = (uint64_t)disk.f_bavail * disk.f_frsize;
+    return SR_OK;
+}

@@ -1,0 +1,371 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Chooses the archives of a restore: the newest full backup within the bound, then the incremental
+ * ones that follow each other up to the bound.
+ *
+ *   list ──► full backups ──► choose one ──► incremental backups ──► judge clocks ──► steps
+ */
+#include "storage/backup/restore/plan.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/rfc3339.h"
+#include "storage/backup/restore/plan_internal.h"
+
+/* With a time bound: after this many incremental backups in a row with a later time, the bound has
+ * been passed. */
+#define LOOK_AHEAD ((size_t)64)
+
+#define TEXT                                                                                       \
+    (char[SR_RFC3339_CHARS])                                                                       \
+    {                                                                                              \
+        0                                                                                          \
+    }
+
+/* The newest change in the archive, or else the time when the archive was complete. */
+uint64_t sr_plan_time(const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    return body->newest_change_ms > 0 ? body->newest_change_ms : body->finished_ms;
+}
+
+/* ---- Full backups ---- */
+
+static bool add_full(struct sr_planner *planner, struct sr_manifest *manifest)
+{
+    planner->plan->full[planner->plan->full_count++] = manifest;
+    return true;
+}
+
+static int reject_all(const struct sr_planner *planner, struct sr_err *err)
+{
+    const struct sr_err *cause =
+        planner->unreadable.status != SR_OK ? &planner->unreadable : &planner->foreign;
+    if (cause->status != SR_OK) {
+        return sr_err_set(err, cause->status, "%s", cause->text);
+    }
+    return sr_err_set(err, SR_NOT_FOUND, "%s: there is no snapshot of cluster %016" PRIx64,
+                      sr_target_title(planner->target), planner->plan->cluster_id);
+}
+
+static int open_full(struct sr_planner *planner, struct sr_err *err)
+{
+    struct sr_plan *plan = planner->plan;
+    plan->full = sr_calloc(planner->full_count + 1, sizeof(struct sr_manifest *));
+    int status = sr_plan_open_each(planner, planner->full, planner->full_count, add_full, err);
+    if (status == SR_OK) {
+        status = sr_plan_choose_signer(planner, plan->full, plan->full_count, err);
+    }
+    if (status == SR_OK) {
+        plan->full_count = sr_plan_filter_trusted(planner, plan->full, plan->full_count);
+    }
+    if (status == SR_OK && plan->full_count == 0) {
+        return reject_all(planner, err);
+    }
+    return status == SR_OK ? sr_plan_chain(planner, plan->full, plan->full_count, false, err)
+                           : status;
+}
+
+/* ---- Changes ---- */
+
+/* Whether no more archives are needed. With a time bound, the next one may still have changes from
+ * the same millisecond. */
+static bool is_done(const struct sr_planner *planner)
+{
+    return sr_plan_reaches_bound(planner) &&
+           (planner->options->time_ms == 0 || planner->reached_ms > planner->options->time_ms);
+}
+
+/* Whether to read on after @manifest. With a time bound, one later time is not enough to stop,
+ * because its clock may have been fast. */
+static bool should_read_more(struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    const struct sr_restore_options *options = planner->options;
+    if (options->time_ms == 0) {
+        return options->revision == 0 || manifest->body->until_revision < options->revision;
+    }
+    planner->past_bound = sr_plan_time(manifest) > options->time_ms ? planner->past_bound + 1 : 0;
+    return planner->past_bound <= LOOK_AHEAD;
+}
+
+/* @manifest is by another signer. If the caller asked for a signer, skip it; otherwise stop. */
+static bool handle_unknown_signer(struct sr_planner *planner, struct sr_manifest *manifest)
+{
+    bool is_signer_pinned =
+        planner->options->public_key != NULL || planner->options->signed_by != NULL;
+    if (is_signer_pinned) {
+        sr_plan_skip(planner, manifest);
+        return true;
+    }
+    (void)sr_plan_reject_unknown_signer(planner, manifest, &planner->unknown_signer);
+    sr_manifest_free(manifest);
+    return false;
+}
+
+/* Take the next incremental manifest. If the last one that is needed is not trusted yet, read on:
+ * later trusted manifests may name it. If it stays untrusted, another one that begins before its
+ * end may take its place. */
+static bool add_incremental(struct sr_planner *planner, struct sr_manifest *manifest)
+{
+    struct sr_plan *plan = planner->plan;
+    if (sr_plan_signer(planner, manifest) == SR_PLAN_SIGNER_UNKNOWN) {
+        return handle_unknown_signer(planner, manifest);
+    }
+    if (planner->is_linking && manifest->body->since_revision >= planner->needed_revision) {
+        return sr_plan_add_link(planner, manifest);
+    }
+    plan->incrementals[plan->incremental_count++] = manifest;
+    if (!planner->is_linking && should_read_more(planner, manifest)) {
+        return true;
+    }
+    if (!planner->is_linking) {
+        planner->needed_revision = manifest->body->until_revision;
+    }
+    planner->is_linking = !sr_plan_is_trusted(planner, manifest);
+    return planner->is_linking;
+}
+
+/* Whether @manifest has something that @plan lacks: revisions, or only entries of the audit log. */
+static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    return body->until_revision > plan->revision ||
+           (body->until_revision == plan->revision &&
+            body->audit_until > sr_plan_last(plan)->body->audit_until);
+}
+
+/* Open the incremental backups after the full one, up to the bound. */
+static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
+{
+    struct sr_plan *plan = planner->plan;
+    size_t first = 0;
+    int status = SR_OK;
+    plan->incrementals = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
+    /* The audit log grows without revisions. */
+    int64_t covered = planner->from_revision - (sr_plan_base(plan)->body->audit_until > 0);
+    while (first < planner->incremental_count && planner->incrementals[first].revision <= covered) {
+        first++;
+    }
+    if (!is_done(planner)) {
+        status = sr_plan_open_each(planner, planner->incrementals + first,
+                                   planner->incremental_count - first, add_incremental, err);
+    }
+    if (status == SR_OK && planner->unknown_signer.status != SR_OK) {
+        status =
+            sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
+    }
+    if (status == SR_OK) {
+        sr_plan_resolve_links(planner);
+        plan->incremental_count =
+            sr_plan_filter_trusted(planner, plan->incrementals, plan->incremental_count);
+    }
+    return status;
+}
+
+/* Check the chain of the incremental backups after the full one. Those before it were read for
+ * their times, and some of them may be gone. */
+static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
+{
+    const struct sr_plan *plan = planner->plan;
+    size_t first = 0;
+    while (first < plan->incremental_count && !is_ahead(plan, plan->incrementals[first])) {
+        first++;
+    }
+    size_t count = plan->incremental_count - first;
+    if (count == 0) {
+        return SR_OK;
+    }
+    struct sr_manifest **list = sr_memdup(plan->incrementals + first,
+                                          count * sizeof(struct sr_manifest *)); /* it is sorted */
+    bool has_older = planner->incrementals[0].revision <= plan->revision;
+    int status = sr_plan_chain(planner, list, count, has_older, err);
+    sr_free(list);
+    return status;
+}
+
+/* Add one step. With a time bound, an archive from a wrong clock is used completely or not at
+ * all. */
+static void add_step(struct sr_planner *planner, size_t at)
+{
+    struct sr_plan *plan = planner->plan;
+    uint64_t until_ms = planner->options->time_ms;
+    const struct sr_plan_timestamp *timestamp = &planner->times[at];
+    bool is_later = until_ms != 0 && timestamp->latest_ms > until_ms;
+    if (is_later && timestamp->is_unreliable) {
+        planner->reached_ms = UINT64_MAX;
+        return;
+    }
+    if (timestamp->latest_ms > planner->reached_ms) { /* clocks are never quite the same */
+        planner->reached_ms = timestamp->latest_ms;
+    }
+    plan->last_until_ms = is_later ? until_ms - timestamp->skew_ms : 0;
+    uint64_t audit_until = sr_plan_last(plan)->body->audit_until;
+    if (plan->incrementals[at]->body->audit_since > audit_until) {
+        sr_plan_warn(plan,
+                     "entries of the audit log after %" PRIu64
+                     " are missing: it is restored no further",
+                     audit_until);
+    }
+    plan->steps[plan->step_count++] = plan->incrementals[at];
+    plan->revision = plan->incrementals[at]->body->until_revision;
+}
+
+/* Add incremental backups as long as they follow each other. */
+static struct sr_plan_gap walk(struct sr_planner *planner)
+{
+    struct sr_plan *plan = planner->plan;
+    struct sr_plan_gap gap = {0};
+    for (size_t i = 0; i < plan->incremental_count && !is_done(planner); i++) {
+        const struct sr_manifest *candidate = plan->incrementals[i];
+        if (!is_ahead(plan, candidate)) {
+            continue;
+        }
+        if (candidate->body->since_revision > plan->revision) {
+            if (gap.until == 0) {
+                gap = (struct sr_plan_gap){plan->revision, candidate->body->since_revision};
+            }
+            continue;
+        }
+        gap = (struct sr_plan_gap){0};
+        add_step(planner, i);
+    }
+    return gap;
+}
+
+/* ---- The plan ---- */
+
+static int build_plan(struct sr_planner *planner, struct sr_err *err)
+{
+    struct sr_plan *plan = planner->plan;
+    struct sr_plan_gap gap = {0};
+    int status = sr_plan_list(planner, err);
+    if (status == SR_OK) {
+        status = open_full(planner, err);
+    }
+    if (status == SR_OK) {
+        status = sr_plan_choose_base(planner, err);
+    }
+    if (status == SR_OK) {
+        status = open_incrementals(planner, err);
+    }
+    if (status == SR_OK) {
+        sr_plan_correct_clocks(planner);
+        sr_plan_revise_base(planner);
+        status = check_incrementals(planner, err);
+    }
+    if (status == SR_OK) {
+        gap = walk(planner);
+        status = sr_plan_find_newest(planner, err);
+    }
+    if (status == SR_OK) {
+        status = sr_plan_check(planner, gap, err);
+    }
+    for (size_t i = 0; i < plan->step_count; i++) {
+        plan->bytes += plan->steps[i]->body->size;
+    }
+    return sr_plan_explain_unreadable(planner, status, err);
+}
+
+int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
+                            struct sr_plan **ret, struct sr_err *err)
+{
+    sr_check(options->revision == 0 || options->time_ms == 0);
+    struct sr_planner planner = {.targets = targets,
+                                 .target = targets.list[0],
+                                 .options = options,
+                                 .plan = sr_zalloc(sizeof(struct sr_plan))};
+    planner.plan->until_revision = options->revision;
+    planner.plan->until_ms = options->time_ms;
+    int status = build_plan(&planner, err);
+    sr_buf_close(&planner.listed);
+    sr_plan_signer_close(&planner);
+    sr_free(planner.times);
+    *ret = planner.plan;
+    return status;
+}
+
+int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,
+                   struct sr_plan **ret, struct sr_err *err)
+{
+    return sr_plan_create_parallel((struct sr_targets){&target, 1}, options, ret, err);
+}
+
+void sr_plan_free(struct sr_plan *plan)
+{
+    if (plan == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < plan->full_count; i++) {
+        sr_manifest_free(plan->full[i]);
+    }
+    for (size_t i = 0; i < plan->incremental_count; i++) {
+        sr_manifest_free(plan->incrementals[i]);
+    }
+    for (size_t i = 0; i < plan->warning_count; i++) {
+        sr_free(plan->warnings[i]);
+    }
+    sr_free(plan->full);
+    sr_free(plan->incrementals);
+    sr_free(plan->steps);
+    sr_free(plan);
+}
+
+const struct sr_manifest *sr_plan_base(const struct sr_plan *plan)
+{
+    return plan->step_count > 0 ? plan->steps[0] : NULL;
+}
+
+const struct sr_manifest *sr_plan_last(const struct sr_plan *plan)
+{
+    return plan->step_count > 0 ? plan->steps[plan->step_count - 1] : NULL;
+}
+
+bool sr_plan_stops_within(const struct sr_plan *plan)
+{
+    const struct sr_manifest *last = sr_plan_last(plan);
+    return (plan->until_revision != 0 && last->body->until_revision > plan->until_revision) ||
+           plan->last_until_ms != 0;
+}
+
+bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    for (size_t i = 0; i < body->n_recovery_key_ids; i++) {
+        if (body->recovery_key_ids[i].len == SR_KEY_ID_BYTES &&
+            memcmp(body->recovery_key_ids[i].data, key->id, SR_KEY_ID_BYTES) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void id_text(const uint8_t id[SR_KEY_ID_BYTES], char out[2 * SR_KEY_ID_BYTES + 1])
+{
+    snprintf(out, 2 * SR_KEY_ID_BYTES + 1, "%016" PRIx64, sr_get_u64(id));
+}
+
+int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_public *key,
+                      struct sr_err *err)
+{
+    char own[2 * SR_KEY_ID_BYTES + 1];
+    char others[SR_RECOVERY_KEYS_MAX * (2 * SR_KEY_ID_BYTES + 2)] = "";
+    for (size_t i = 0; i < plan->step_count; i++) {
+        const Strongroom__Manifest *body = plan->steps[i]->body;
+        if (sr_plan_can_decrypt(plan->steps[i], key)) {
+            continue;
+        }
+        for (size_t k = 0; k < body->n_recovery_key_ids && k < SR_RECOVERY_KEYS_MAX; k++) {
+            char candidate[2 * SR_KEY_ID_BYTES + 1];
+            id_text(body->recovery_key_ids[k].data, candidate);
+            snprintf(others + strlen(others), sizeof(others) - strlen(others), " %s", candidate);
+        }
+        id_text(key->id, own);
+        return sr_err_set(err, SR_KEY, "%s is not sealed for recovery key %s, but for%s",
+                          body->object, own, others[0] == '\0' ? " none" : others);
+    }
+    return SR_OK;
+}

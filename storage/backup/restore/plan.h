@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Plans a restore: it looks at what a target has of a cluster, and chooses the archives that lead
+ * to the wanted state.
+ *
+ *   list ──► names ──► manifests, checked and chained ──► one full backup, then incremental ones
+ *
+ * The newest full backup within the bound is the best start, because every incremental backup that
+ * follows an older one also follows the newer one. So all manifests of full backups are read.
+ * There are many more incremental backups, and only those after the chosen full one are read.
+ *
+ * All trusted manifests count, even those that the chain of the newest one does not name.
+ * Retention may have dropped an archive without being able to remove it, and the target may have
+ * had another name. Only the archives of the chosen way have to be readable.
+ *
+ * If a manifest is refused, or one is missing between two others, the whole plan fails: people
+ * should learn that something is wrong before they restore. With wish.salvage such manifests are
+ * left out, and a note says so.
+ *
+ * Blocks on the target. Use an object on one thread at a time.
+ */
+#ifndef SR_STORAGE_BACKUP_RESTORE_PLAN_H
+#define SR_STORAGE_BACKUP_RESTORE_PLAN_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/err.h"
+#include "storage/backup/manifest.h"
+#include "storage/backup/parallel.h"
+
+/* The most clusters that a plan lists. There may be more under one prefix. */
+#define SR_PLAN_CLUSTERS_MAX 64
+#define SR_PLAN_WARNINGS_MAX 64
+
+/* An archive that is known to be damaged. */
+struct sr_plan_exclusion {
+    enum sr_archive_kind kind;
+    uint64_t sequence;
+};
+
+/* What to restore. Zero or NULL: no wish. Strings are borrowed for the call. */
+struct sr_restore_options {
+    uint64_t cluster_id;       /* which cluster; 0: the only one at the target */
+    const char *signed_by;     /* fingerprint of the required signer; manifests of others are
+                                * skipped */
+    const uint8_t *public_key; /* the same, as SR_SIGNING_BYTES */
+    const char *target;        /* the name of this target in the configuration of the cluster */
+    int64_t revision;          /* no later than this revision */
+    uint64_t time_ms;          /* no later than the state at this time */
+    int64_t revision_min;      /* this revision is known to be backed up; less is stale */
+    uint64_t sequence;         /* start with this full backup */
+    bool salvage;
+    const struct sr_plan_exclusion *excluded; /* with salvage: treated as if they were not there */
+    size_t excluded_count;
+};
+
+struct sr_plan_cluster {
+    uint64_t id;
+    size_t full_backups; /* manifests, by their names */
+    size_t incrementals;
+    int64_t newest_revision; /* likewise */
+};
+
+struct sr_plan {
+    /* All clusters at the target, by id. This comes from names alone; nothing is opened. */
+    struct sr_plan_cluster clusters[SR_PLAN_CLUSTERS_MAX];
+    size_t cluster_count;
+
+    /* The cluster that was chosen. */
+    uint64_t cluster_id;
+    char fingerprint[SR_FINGERPRINT_CHARS + 1]; /* who signed all of it */
+    struct sr_manifest **full;                  /* full backups, by revision */
+    size_t full_count;
+    struct sr_manifest **incrementals; /* incremental backups that were read, by revision */
+    size_t incremental_count;
+    int64_t newest_revision;              /* the last revision that the target has */
+    uint64_t newest_ms;                   /* when it was written; 0: not known */
+    char newest_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
+
+    /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
+     * point into the lists above. */
+    const struct sr_manifest **steps;
+    size_t step_count;
+    uint64_t bytes;         /* of all steps */
+    int64_t revision;       /* the last one that the steps reach; with a time bound: at most */
+    int64_t until_revision; /* the wish */
+    uint64_t until_ms;      /* likewise */
+    uint64_t last_until_ms; /* in the last step, stop at this time; 0: use all of it */
+
+    /* Sentences about what is missing, and what was left out and why. */
+    char *warnings[SR_PLAN_WARNINGS_MAX];
+    size_t warning_count;
+    size_t warnings_dropped; /* this many more had no room */
+    size_t rejected;         /* with salvage: manifests that were refused */
+    size_t unreadable;       /* manifests that the target refuses to return */
+    size_t foreign;          /* manifests by other signers, or for other targets */
+};
+
+/* Make a plan for @target. Free @ret with sr_plan_free in any case: after a failure its clusters
+ * and notes say what was found.
+ * SR_NOT_FOUND: nothing is there, or nothing reaches the bound. SR_INVALID: there are several
+ * clusters. SR_CORRUPT, SR_REJECTED, SR_FORMAT: see storage/backup/manifest.h. Any other status
+ * comes from the target. */
+int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,
+                   struct sr_plan **ret, struct sr_err *err);
+/* The same with several connections to one place. Each has a thread and fetches manifests at the
+ * same time. */
+int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
+                            struct sr_plan **ret, struct sr_err *err);
+void sr_plan_free(struct sr_plan *plan); /* NULL is fine */
+
+/* The full backup that the plan starts with. */
+const struct sr_manifest *sr_plan_base(const struct sr_plan *plan);
+/* The last step. */
+const struct sr_manifest *sr_plan_last(const struct sr_plan *plan);
+/* Whether the plan stops inside its last archive. Then the state hash in that manifest is not
+ * reached. */
+bool sr_plan_stops_within(const struct sr_plan *plan);
+
+/* The latest time at which the content of an archive was written; 0: not known. */
+uint64_t sr_plan_time(const struct sr_manifest *manifest);
+/* Whether @key decrypts the archive, according to @manifest. */
+bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key);
+/* Check that @key decrypts all steps, according to their manifests. SR_KEY names the keys that
+ * would. */
+int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_public *key,
+                      struct sr_err *err);
+
+#endif

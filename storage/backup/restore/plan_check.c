@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks that the chosen archives lead to what was wanted, and explains it when they do not.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/rfc3339.h"
+#include "storage/backup/restore/plan_internal.h"
+
+/* How many manifests to read in search of the newest trusted one. */
+#define NEWEST_MAX ((size_t)64)
+
+#define TEXT                                                                                       \
+    (char[SR_RFC3339_CHARS])                                                                       \
+    {                                                                                              \
+        0                                                                                          \
+    }
+
+/* Open the newest trusted incremental manifest, if its name says that it goes beyond @revision. */
+static int open_newest(struct sr_planner *planner, int64_t revision, struct sr_manifest **ret,
+                       struct sr_err *err)
+{
+    const struct sr_object_parts *list = planner->incrementals;
+    int status = SR_OK;
+    for (size_t i = 1; status == SR_OK && *ret == NULL && i <= planner->incremental_count &&
+                       i <= NEWEST_MAX && list[planner->incremental_count - i].revision > revision;
+         i++) {
+        status = sr_plan_open(planner, &list[planner->incremental_count - i], ret, err);
+        if (*ret != NULL && !sr_plan_is_trusted(planner, *ret)) {
+            sr_manifest_free(*ret);
+            *ret = NULL;
+        }
+    }
+    return status;
+}
+
+int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
+{
+    struct sr_plan *plan = planner->plan;
+    struct sr_manifest *newest = NULL;
+    const struct sr_manifest *last = sr_plan_last(plan);
+    if (plan->incremental_count > 0) {
+        last = plan->incrementals[plan->incremental_count - 1];
+    }
+    int status = open_newest(planner, last->body->until_revision, &newest, err);
+    last = newest != NULL ? newest : last;
+    if (status == SR_OK && last->body->until_revision >= plan->newest_revision) {
+        plan->newest_revision = last->body->until_revision;
+        plan->newest_ms = sr_plan_time(last);
+        (void)snprintf(plan->newest_keys, sizeof(plan->newest_keys), "%s",
+                       last->body->subject_keys);
+    }
+    sr_manifest_free(newest);
+    return status;
+}
+
+/* Whether @plan has all of a backup that says @time_ms. Then that time is reached, even if others
+ * show that the clock was fast: `snapshot status` names it, and does not know of backups whose
+ * claim was lost. */
+static bool has_backup_of(const struct sr_plan *plan, uint64_t time_ms)
+{
+    for (size_t i = 0; i < plan->full_count; i++) {
+        if (sr_plan_time(plan->full[i]) == time_ms &&
+            plan->full[i]->body->until_revision <= plan->revision) {
+            return true;
+        }
+    }
+    return sr_plan_time(sr_plan_last(plan)) == time_ms;
+}
+
+bool sr_plan_reaches_bound(const struct sr_planner *planner)
+{
+    const struct sr_restore_options *options = planner->options;
+    if (options->time_ms == 0) {
+        return options->revision != 0 && planner->plan->revision >= options->revision;
+    }
+    return planner->reached_ms >= options->time_ms ||
+           has_backup_of(planner->plan, options->time_ms);
+}
+
+static int check_age(const struct sr_planner *planner, struct sr_err *err)
+{
+    const struct sr_plan *plan = planner->plan;
+    int64_t known = planner->options->revision_min;
+    if (plan->newest_revision >= known) {
+        return SR_OK;
+    }
+    return sr_err_set(err, SR_REJECTED,
+                      "stale: all that is there ends at revision %" PRId64 ", and %" PRId64
+                      " is known to have been shipped",
+                      plan->newest_revision, known);
+}
+
+/* Whether a full backup covers the gap. One is made when the missing changes can no longer be
+ * backed up. */
+static bool is_bridged(const struct sr_plan *plan, struct sr_plan_gap gap)
+{
+    for (size_t i = 0; i < plan->full_count; i++) {
+        if (plan->full[i]->body->until_revision >= gap.until) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The wanted revision or time is inside a gap. */
+static int reject_bound(const struct sr_plan *plan, struct sr_plan_gap gap, struct sr_err *err)
+{
+    return sr_err_set(err, SR_NOT_FOUND,
+                      "changes between revision %" PRId64 " of %s and revision %" PRId64
+                      " were never shipped, or are gone: restore the one or the other",
+                      gap.after, sr_rfc3339_text(sr_plan_time(sr_plan_last(plan)), TEXT),
+                      gap.until);
+}
+
+static int check_gap(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)
+{
+    const struct sr_restore_options *options = planner->options;
+    struct sr_plan *plan = planner->plan;
+    bool bound = options->revision != 0 || options->time_ms != 0;
+    if (gap.until == 0 || sr_plan_reaches_bound(planner)) {
+        return SR_OK;
+    }
+    if (!options->salvage && bound && is_bridged(plan, gap)) {
+        return reject_bound(plan, gap, err);
+    }
+    if (!options->salvage && !is_bridged(plan, gap)) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "truncated: changes between revision %" PRId64 " and revision %" PRId64
+                          " are missing, although there are later ones",
+                          gap.after, gap.until);
+    }
+    sr_plan_warn(plan,
+                 "changes between revision %" PRId64 " and revision %" PRId64
+                 " are missing: what is later cannot be put on top",
+                 gap.after, gap.until);
+    return SR_OK;
+}
+
+/* The gap up to the next full backup, when no incremental ones lead there. */
+static struct sr_plan_gap gap_to_next_full(const struct sr_plan *plan)
+{
+    for (size_t i = 0; i < plan->full_count; i++) {
+        if (plan->full[i]->body->until_revision > plan->revision) {
+            return (struct sr_plan_gap){plan->revision, plan->full[i]->body->until_revision};
+        }
+    }
+    return (struct sr_plan_gap){0};
+}
+
+static int check_bound(struct sr_planner *planner, struct sr_err *err)
+{
+    const struct sr_restore_options *options = planner->options;
+    struct sr_plan *plan = planner->plan;
+    const struct sr_manifest *last = sr_plan_last(plan);
+    if (sr_plan_reaches_bound(planner)) {
+        plan->revision = options->revision != 0 ? options->revision : plan->revision;
+        return SR_OK;
+    }
+    if (options->revision != 0) {
+        return sr_err_set(
+            err, SR_NOT_FOUND,
+            "revision %" PRId64 " is not there: what is there ends at %" PRId64 " of %s",
+            options->revision, plan->revision, sr_rfc3339_text(sr_plan_time(last), TEXT));
+    }
+    if (options->time_ms != 0) {
+        sr_plan_warn(plan, "nothing was shipped between %s and %s: what was written then is lost",
+                     sr_rfc3339_text(sr_plan_time(last), TEXT),
+                     sr_rfc3339_text(options->time_ms, TEXT));
+    }
+    return SR_OK;
+}
+
+int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, struct sr_err *err)
+{
+    const struct sr_err *cause = &planner->unreadable;
+    const struct sr_plan *plan = planner->plan;
+    bool reaches = plan->step_count > 0 && (sr_plan_reaches_bound(planner) ||
+                                            planner->unreadable_revision <= plan->revision);
+    bool is_missing = status == SR_CORRUPT || status == SR_NOT_FOUND || status == SR_OK;
+    if (cause->status == SR_OK || planner->options->salvage || !is_missing || reaches) {
+        return status;
+    }
+    return sr_err_set(err, cause->status, "%.400s: nothing else makes up for it", cause->text);
+}
+
+int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)
+{
+    const struct sr_restore_options *options = planner->options;
+    int status = check_age(planner, err);
+    if (gap.until == 0 && (options->revision != 0 || options->time_ms != 0)) {
+        gap = gap_to_next_full(planner->plan);
+    }
+    if (status == SR_OK) {
+        status = check_gap(planner, gap, err);
+    }
+    return status == SR_OK ? check_bound(planner, err) : status;
+}

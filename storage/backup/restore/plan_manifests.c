@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Fetches and opens the manifests of a plan. They are fetched in batches, on several threads, and
+ * then judged one after the other:
+ *
+ *   names ──► a batch, fetched on all targets ──► each, in order: refused, left out, or taken
+ *
+ * A failed download ends the batch, but is reported only when it is the turn of that manifest. If
+ * an earlier one is refused, that is reported instead. So the result is the same as if they were
+ * fetched one by one.
+ */
+#include <stdatomic.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/backup/restore/plan_internal.h"
+#include "storage/encryption/signed.h"
+
+/* For each target, so that the others stay busy while one waits. */
+#define BATCH_PER_TARGET ((size_t)16)
+#define BATCH_MAX        ((size_t)256)
+/* An incremental manifest has some hundred bytes, a full one has 34 more for each 8 MiB. Once a
+ * batch has more bytes than this, the remaining manifests are fetched one by one. */
+#define BATCH_BYTES_MAX ((size_t)64 * 1024 * 1024)
+
+/* The result of one download. */
+struct fetched {
+    bool is_done; /* false: it was left out, or there was no room */
+    int status;
+    struct sr_err err;
+    uint8_t *data;
+    size_t size;
+};
+
+struct batch {
+    const struct sr_planner *planner;
+    const struct sr_object_parts *list;
+    struct fetched *fetched; /* for each entry of list */
+    size_t count;
+    atomic_size_t bytes; /* of all manifests in the batch */
+};
+
+/* Whether @status concerns this object alone. A lifecycle rule may have moved it to cold storage,
+ * or it is on a bad block. Without any permission to read, no full backup is found either. */
+static bool is_unreadable(int status)
+{
+    return status == SR_REJECTED || status == SR_IO;
+}
+
+/* Whether @status concerns the content of the object, so that others may still be good. */
+static bool is_rejection(int status)
+{
+    return status == SR_CORRUPT || status == SR_REJECTED || status == SR_FORMAT;
+}
+
+static bool is_excluded(const struct sr_restore_options *options,
+                        const struct sr_object_parts *parts)
+{
+    for (size_t i = 0; options->salvage && i < options->excluded_count; i++) {
+        if (options->excluded[i].kind == parts->kind &&
+            options->excluded[i].sequence == parts->sequence) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void name_of(const struct sr_object_parts *parts, char out[SR_OBJECT_NAME_BYTES_MAX])
+{
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, out);
+}
+
+/* ---- One ---- */
+
+static void fetch_manifest(struct sr_target *target, const struct sr_object_parts *parts,
+                           struct fetched *fetched)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    name_of(parts, name);
+    fetched->status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &fetched->data,
+                                          &fetched->size, &fetched->err);
+    fetched->is_done = true;
+}
+
+/* Whether the manifest is valid, but was made for another target. */
+static bool is_foreign(struct sr_bytes file, const struct sr_manifest_expect *expect)
+{
+    const struct sr_manifest_expect any = {.name = expect->name, .cluster_id = expect->cluster_id};
+    struct sr_manifest *manifest = NULL;
+    struct sr_err ignored = {0};
+    bool is_valid = sr_manifest_open(file, &any, &manifest, &ignored) == SR_OK;
+    sr_manifest_free(manifest);
+    return is_valid;
+}
+
+static int open_fetched(struct sr_planner *planner, const struct sr_object_parts *parts,
+                        const char *name, const struct fetched *fetched, struct sr_manifest **ret,
+                        struct sr_err *err)
+{
+    const struct sr_restore_options *options = planner->options;
+    struct sr_bytes file = {fetched->data, fetched->size};
+    struct sr_manifest_expect expect = {
+        .name = name, .cluster_id = parts->cluster_id, .target = options->target};
+    int status = sr_manifest_open(file, &expect, ret, err);
+    if (status != SR_REJECTED || !is_foreign(file, &expect)) {
+        return status;
+    }
+    planner->plan->foreign++;
+    if (planner->foreign.status == SR_OK) {
+        planner->foreign = *err;
+        sr_plan_warn(planner->plan, "passed over, as all of its kind: %s", err->text);
+    }
+    return SR_OK;
+}
+
+static int skip_unreadable(struct sr_planner *planner, const struct sr_object_parts *parts,
+                           const struct sr_err *cause)
+{
+    if (planner->unreadable.status == SR_OK) {
+        sr_plan_warn(planner->plan, "cannot be read: %s", cause->text);
+    }
+    if (parts->revision > planner->unreadable_revision) {
+        planner->unreadable_revision = parts->revision;
+        planner->unreadable = *cause;
+    }
+    planner->plan->unreadable++;
+    return SR_OK;
+}
+
+static int validate_manifest(struct sr_planner *planner, const struct sr_object_parts *parts,
+                             const struct fetched *fetched, struct sr_manifest **ret,
+                             struct sr_err *err)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_err local = {0};
+    int status = fetched->status;
+    name_of(parts, name);
+    if (status == SR_NOT_FOUND) { /* pruned meanwhile; the chain shows that it is missing */
+        return SR_OK;
+    }
+    if (is_unreadable(status)) {
+        return skip_unreadable(planner, parts, &fetched->err);
+    }
+    if (status == SR_LIMIT) {
+        status = sr_err_set(&local, SR_CORRUPT, "manifest %s: edited: it is larger than any", name);
+    } else if (status != SR_OK) { /* the server failed, which says nothing about the manifest */
+        return sr_err_set(err, status, "%s", fetched->err.text);
+    } else {
+        status = open_fetched(planner, parts, name, fetched, ret, &local);
+    }
+    if (planner->options->salvage && is_rejection(status)) {
+        sr_plan_warn(planner->plan, "left out: %s", local.text);
+        planner->plan->rejected++;
+        return SR_OK;
+    }
+    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", local.text);
+}
+
+/* Open one manifest. @fetched may have it already, and is released. */
+static int open_one(struct sr_planner *planner, const struct sr_object_parts *parts,
+                    struct fetched *fetched, struct sr_manifest **ret, struct sr_err *err)
+{
+    if (is_excluded(planner->options, parts)) {
+        char name[SR_OBJECT_NAME_BYTES_MAX];
+        name_of(parts, name);
+        sr_plan_warn(planner->plan, "left out: what belongs to %s is damaged", name);
+        return SR_OK;
+    }
+    if (!fetched->is_done) {
+        fetch_manifest(planner->target, parts, fetched);
+    }
+    int status = validate_manifest(planner, parts, fetched, ret, err);
+    sr_free(fetched->data);
+    fetched->data = NULL;
+    return status;
+}
+
+int sr_plan_open(struct sr_planner *planner, const struct sr_object_parts *parts,
+                 struct sr_manifest **ret, struct sr_err *err)
+{
+    struct fetched fetched = {0};
+    return open_one(planner, parts, &fetched, ret, err);
+}
+
+/* ---- Many ---- */
+
+/* Runs on several threads. A failure that ends the plan stops further downloads. */
+static int fetch_ahead(void *arg, struct sr_target *target, size_t index, struct sr_err *err)
+{
+    struct batch *batch = arg;
+    struct fetched *fetched = &batch->fetched[index];
+    if (is_excluded(batch->planner->options, &batch->list[index]) ||
+        atomic_load(&batch->bytes) > BATCH_BYTES_MAX) {
+        return SR_OK;
+    }
+    fetch_manifest(target, &batch->list[index], fetched);
+    atomic_fetch_add(&batch->bytes, fetched->size);
+    return fetched->status == SR_OK || fetched->status == SR_NOT_FOUND ||
+                   fetched->status == SR_LIMIT || is_unreadable(fetched->status)
+               ? SR_OK
+               : sr_err_set(err, fetched->status, "%s", fetched->err.text);
+}
+
+static size_t batch_max(const struct sr_planner *planner)
+{
+    size_t count = planner->targets.count * BATCH_PER_TARGET;
+    return planner->targets.count == 1 ? 1 : count < BATCH_MAX ? count : BATCH_MAX;
+}
+
+/* Whether, by its name, this incremental backup is the last one that is needed. */
+static bool may_be_last(const struct sr_planner *planner, const struct sr_object_parts *parts)
+{
+    const struct sr_restore_options *options = planner->options;
+    return parts->kind == SR_ARCHIVE_INCREMENTAL && options->revision != 0 &&
+           !planner->is_linking && parts->revision >= options->revision;
+}
+
+static size_t batch_size(const struct sr_planner *planner, const struct sr_object_parts *list,
+                         size_t count)
+{
+    size_t max = batch_max(planner);
+    size_t size = 1;
+    while (size < count && size < max && !may_be_last(planner, &list[size - 1])) {
+        size++;
+    }
+    return size;
+}
+
+static int visit_batch(struct batch *batch, struct sr_planner *planner, sr_plan_visit_cb visit,
+                       bool *ret_done, struct sr_err *err)
+{
+    int status = SR_OK;
+    for (size_t i = 0; status == SR_OK && !*ret_done && i < batch->count; i++) {
+        struct sr_manifest *manifest = NULL;
+        status = open_one(planner, &batch->list[i], &batch->fetched[i], &manifest, err);
+        if (manifest != NULL) {
+            *ret_done = !visit(planner, manifest);
+        }
+    }
+    return status;
+}
+
+static int open_batch(struct sr_planner *planner, const struct sr_object_parts *list, size_t count,
+                      sr_plan_visit_cb visit, bool *ret_done, struct sr_err *err)
+{
+    struct batch batch = {.planner = planner,
+                          .list = list,
+                          .count = count,
+                          .fetched = sr_calloc(count, sizeof(struct fetched))};
+    struct sr_parallel parallel = {.targets = planner->targets, .call = fetch_ahead, .arg = &batch};
+    (void)sr_parallel_run(&parallel, count, NULL, NULL); /* visit_batch reports failures */
+    int status = visit_batch(&batch, planner, visit, ret_done, err);
+    for (size_t i = 0; i < count; i++) {
+        sr_free(batch.fetched[i].data);
+    }
+    sr_free(batch.fetched);
+    return status;
+}
+
+int sr_plan_open_each(struct sr_planner *planner, const struct sr_object_parts *list, size_t count,
+                      sr_plan_visit_cb visit, struct sr_err *err)
+{
+    bool done = false;
+    int status = SR_OK;
+    for (size_t at = 0, size; status == SR_OK && !done && at < count; at += size) {
+        size = batch_size(planner, list + at, count - at);
+        status = open_batch(planner, list + at, size, visit, &done, err);
+    }
+    return status;
+}

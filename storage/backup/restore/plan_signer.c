@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Who is believed (decision 0041).
+ *
+ * One key signs for a cluster, until a member is removed, which has it: then another one follows.
+ * What the former one signed is believed from then on where the chain of digests leads to it, and
+ * nowhere else, as who was removed can still sign with it:
+ *
+ *   the signer ──► what it signed ──names──► what is just so, whoever signed it ──names──► ...
+ *
+ * The signer is who was asked for. Otherwise it is the last one of a line of keys of which each has
+ * signed the next; who is in no line with the others makes it a question that only people answer.
+ */
+#include <string.h>
+
+#include "base/alloc.h"
+#include "storage/backup/restore/plan_internal.h"
+#include "storage/backup/signers.h"
+
+struct known_key {
+    uint8_t key[SR_SIGNING_BYTES];
+    enum sr_plan_signer by;
+};
+
+/* Of changes that are read only for what they name. */
+struct chain_link {
+    uint8_t sha256[SR_MANIFEST_HASH_BYTES];
+    uint8_t previous[SR_MANIFEST_HASH_BYTES];
+    bool has_previous;
+    bool is_trusted;
+};
+
+/* ---- Keys ---- */
+
+static bool is_same(const uint8_t a[SR_SIGNING_BYTES], const uint8_t b[SR_SIGNING_BYTES])
+{
+    return memcmp(a, b, SR_SIGNING_BYTES) == 0;
+}
+
+static bool is_signer_pinned(const struct sr_restore_options *options)
+{
+    return options->public_key != NULL || options->signed_by != NULL;
+}
+
+static bool matches_pin(const struct sr_restore_options *options,
+                        const uint8_t key[SR_SIGNING_BYTES])
+{
+    return (options->public_key == NULL || is_same(options->public_key, key)) &&
+           (options->signed_by == NULL || sr_fingerprint_matches(options->signed_by, key));
+}
+
+static const struct known_key *find_key(const struct sr_planner *planner,
+                                        const uint8_t key[SR_SIGNING_BYTES])
+{
+    const struct known_key *known = (const struct known_key *)(const void *)planner->keys.data;
+    for (size_t i = 0; i < planner->keys.size / sizeof(*known); i++) {
+        if (is_same(known[i].key, key)) {
+            return &known[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_key(struct sr_planner *planner, const uint8_t key[SR_SIGNING_BYTES],
+                    enum sr_plan_signer by)
+{
+    struct known_key known = {.by = by};
+    memcpy(known.key, key, SR_SIGNING_BYTES);
+    if (find_key(planner, key) == NULL) {
+        sr_buf_append(&planner->keys, &known, sizeof(known));
+    }
+}
+
+/* Who signed @manifest, which is now the last of the line, and those before it, as @by. */
+static void add_key_chain(struct sr_planner *planner, const struct sr_manifest *manifest,
+                          enum sr_plan_signer by)
+{
+    add_key(planner, manifest->public_key, SR_PLAN_SIGNER_TRUSTED);
+    memcpy(planner->last_key, manifest->public_key, SR_SIGNING_BYTES);
+    for (size_t i = 0; i < manifest->body->n_retired_keys; i++) {
+        add_key(planner, manifest->body->retired_keys[i]->public_key.data, by);
+        planner->has_retired = planner->has_retired || by == SR_PLAN_SIGNER_RETIRED;
+    }
+}
+
+/* The newest by who was asked for; NULL: there is none. */
+static const struct sr_manifest *find_pinned(const struct sr_restore_options *options,
+                                             struct sr_manifest *const *list, size_t count)
+{
+    while (count > 0 && !matches_pin(options, list[count - 1]->public_key)) {
+        count--;
+    }
+    return count > 0 ? list[count - 1] : NULL;
+}
+
+/* The newest by the last key in line. */
+static const struct sr_manifest *find_last(struct sr_manifest *const *list, size_t count)
+{
+    const struct sr_manifest *last = list[0];
+    for (size_t i = 1; i < count; i++) {
+        if (is_same(list[i]->public_key, last->public_key) ||
+            sr_signers_include(list[i], last->public_key)) {
+            last = list[i];
+        }
+    }
+    return last;
+}
+
+static int reject_two_signers(const struct sr_manifest *candidate,
+                              const uint8_t key[SR_SIGNING_BYTES], struct sr_err *err)
+{
+    char by[SR_FINGERPRINT_CHARS + 1];
+    char other[SR_FINGERPRINT_CHARS + 1];
+    sr_fingerprint(candidate->public_key, by);
+    sr_fingerprint(key, other);
+    return sr_err_set(err, SR_REJECTED,
+                      "foreign: %s and others are signed by different keys, %s and %s: --signed-by "
+                      "says which one is meant",
+                      candidate->body->object, by, other);
+}
+
+/* Whether all others are followed by @signer. */
+static int check_key_chain(const struct sr_manifest *signer, struct sr_manifest *const *list,
+                           size_t count, struct sr_err *err)
+{
+    const struct sr_manifest *good = signer;
+    for (size_t i = 0; i < count; i++) {
+        if (!is_same(list[i]->public_key, good->public_key) &&
+            !is_same(list[i]->public_key, signer->public_key) &&
+            !sr_signers_include(signer, list[i]->public_key)) {
+            return reject_two_signers(list[i], signer->public_key, err);
+        }
+        good = list[i];
+    }
+    return SR_OK;
+}
+
+int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const *list, size_t count,
+                          struct sr_err *err)
+{
+    const struct sr_restore_options *options = planner->options;
+    const struct sr_manifest *signer = count == 0 ? NULL
+                                       : is_signer_pinned(options)
+                                           ? find_pinned(options, list, count)
+                                           : find_last(list, count);
+    if (signer == NULL) {
+        return SR_OK; /* all are by strangers */
+    }
+    add_key_chain(planner, signer, SR_PLAN_SIGNER_RETIRED);
+    sr_fingerprint(signer->public_key, planner->plan->fingerprint);
+    return is_signer_pinned(options) ? SR_OK : check_key_chain(signer, list, count, err);
+}
+
+/* A key that has signed changes, and no snapshot that is there: the last one in line vouches for
+ * it. Who has asked for that one has not asked for this one. */
+static bool accept_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    char by[SR_FINGERPRINT_CHARS + 1];
+    if (planner->keys.size == 0 || is_signer_pinned(planner->options) ||
+        !sr_signers_include(manifest, planner->last_key)) {
+        return false;
+    }
+    add_key_chain(planner, manifest, SR_PLAN_SIGNER_TRUSTED);
+    sr_fingerprint(manifest->public_key, by);
+    sr_plan_warn(planner->plan,
+                 "since a key rotation, %s signs: there are changes by it, and no snapshot", by);
+    return true;
+}
+
+enum sr_plan_signer sr_plan_signer(struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    const struct known_key *known = find_key(planner, manifest->public_key);
+    return known != NULL                         ? known->by
+           : accept_successor(planner, manifest) ? SR_PLAN_SIGNER_TRUSTED
+                                                 : SR_PLAN_SIGNER_UNKNOWN;
+}
+
+int sr_plan_reject_unknown_signer(const struct sr_planner *planner,
+                                  const struct sr_manifest *manifest, struct sr_err *err)
+{
+    return reject_two_signers(manifest, planner->last_key, err);
+}
+
+/* ---- Passing over ---- */
+
+static int explain_skip(const struct sr_planner *planner, const struct sr_manifest *manifest,
+                        struct sr_err *err)
+{
+    const struct sr_restore_options *options = planner->options;
+    const struct known_key *known = find_key(planner, manifest->public_key);
+    const char *object = manifest->body->object;
+    char by[SR_FINGERPRINT_CHARS + 1];
+    char expected[SR_FINGERPRINT_CHARS + 1] = "";
+    sr_fingerprint(manifest->public_key, by);
+    if (known != NULL && known->by == SR_PLAN_SIGNER_RETIRED) {
+        return sr_err_set(
+            err, SR_REJECTED,
+            "%s: foreign: it is signed by %s, which a removed member has, and nothing "
+            "that was signed since leads to it",
+            object, by);
+    }
+    if (options->public_key != NULL) {
+        sr_fingerprint(options->public_key, expected);
+    }
+    return sr_err_set(err, SR_REJECTED, "%s: foreign: it is signed by %s, not by %.80s", object, by,
+                      options->signed_by != NULL ? options->signed_by : expected);
+}
+
+/* Who has an old fingerprint on paper gets what a removed member could have made. */
+static void warn_of_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    char by[SR_FINGERPRINT_CHARS + 1];
+    if (planner->has_successor || planner->keys.size == 0 ||
+        !sr_signers_include(manifest, planner->last_key)) {
+        return;
+    }
+    planner->has_successor = true;
+    sr_fingerprint(manifest->public_key, by);
+    sr_plan_warn(
+        planner->plan,
+        "WHAT WAS ASKED FOR IS OLD: that key was rotated, and a removed member may still have it; "
+        "%s signs since. Compare this one with what the cluster said, and ask for it",
+        by);
+}
+
+void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
+{
+    struct sr_err cause = {0};
+    (void)explain_skip(planner, manifest, &cause);
+    if (planner->foreign.status == SR_OK) {
+        planner->foreign = cause;
+        sr_plan_warn(planner->plan, "passed over, as all of its kind: %s", cause.text);
+    }
+    warn_of_successor(planner, manifest);
+    planner->plan->foreign++;
+    sr_manifest_free(manifest);
+}
+
+/* ---- What is named ---- */
+
+/* The digests are sorted. *ret_at is the offset where @sha256 is, or where it belongs. */
+static bool find_reference(const struct sr_planner *planner,
+                           const uint8_t sha256[SR_MANIFEST_HASH_BYTES], size_t *ret_at)
+{
+    size_t low = 0;
+    size_t high = planner->referenced.size / SR_MANIFEST_HASH_BYTES;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        *ret_at = middle * SR_MANIFEST_HASH_BYTES;
+        int order = memcmp(planner->referenced.data + *ret_at, sha256, SR_MANIFEST_HASH_BYTES);
+        if (order == 0) {
+            return true;
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    *ret_at = low * SR_MANIFEST_HASH_BYTES;
+    return false;
+}
+
+static void add_reference(struct sr_planner *planner, const uint8_t *sha256)
+{
+    struct sr_buf *referenced = &planner->referenced;
+    size_t at = 0;
+    if (!find_reference(planner, sha256, &at)) {
+        size_t tail_bytes = referenced->size - at;
+        (void)sr_buf_extend(referenced, SR_MANIFEST_HASH_BYTES);
+        memmove(referenced->data + at + SR_MANIFEST_HASH_BYTES, referenced->data + at, tail_bytes);
+        memcpy(referenced->data + at, sha256, SR_MANIFEST_HASH_BYTES);
+    }
+}
+
+/* Backups under another name of the target have sequences of their own, and may be anywhere in the
+ * list. So they are named before any is judged. */
+static void reference_renamed(struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    if (body->n_renamed_sha256 > 0 && sr_plan_signer(planner, manifest) == SR_PLAN_SIGNER_TRUSTED) {
+        for (size_t i = 0; i < body->n_renamed_sha256; i++) {
+            add_reference(planner, body->renamed_sha256[i].data);
+        }
+    }
+}
+
+static void reference_all(struct sr_planner *planner, const Strongroom__Manifest *body)
+{
+    if (body->previous != NULL) {
+        add_reference(planner, body->previous->sha256.data);
+    }
+    for (size_t i = 0; i < body->n_kept; i++) {
+        add_reference(planner, body->kept[i]->sha256.data);
+    }
+    if (body->incremental_sha256.len > 0) {
+        add_reference(planner, body->incremental_sha256.data);
+    }
+}
+
+/* Whether it was named. Nobody names it once more: newer ones have been looked at before. */
+static bool remove_reference(struct sr_planner *planner,
+                             const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
+{
+    struct sr_buf *referenced = &planner->referenced;
+    size_t at = 0;
+    if (!find_reference(planner, sha256, &at)) {
+        return false;
+    }
+    referenced->size -= SR_MANIFEST_HASH_BYTES;
+    memmove(referenced->data + at, referenced->data + at + SR_MANIFEST_HASH_BYTES,
+            referenced->size - at);
+    return true;
+}
+
+bool sr_plan_is_trusted(struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    size_t at = 0;
+    return sr_plan_signer(planner, manifest) == SR_PLAN_SIGNER_TRUSTED ||
+           find_reference(planner, manifest->sha256, &at);
+}
+
+size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **list, size_t count)
+{
+    bool *trusted = sr_calloc(count + 1, sizeof(*trusted));
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        reference_renamed(planner, list[i]);
+    }
+    for (size_t i = count; i-- > 0;) {
+        bool is_referenced = remove_reference(planner, list[i]->sha256);
+        trusted[i] = is_referenced || sr_plan_signer(planner, list[i]) == SR_PLAN_SIGNER_TRUSTED;
+        if (trusted[i] && planner->has_retired) {
+            reference_all(planner, list[i]->body);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (trusted[i]) {
+            list[kept++] = list[i];
+        } else {
+            sr_plan_skip(planner, list[i]);
+        }
+    }
+    sr_free(trusted);
+    return kept;
+}
+
+/* ---- Changes behind the bound ---- */
+
+bool sr_plan_add_link(struct sr_planner *planner, struct sr_manifest *manifest)
+{
+    const Strongroom__ManifestLink *previous = manifest->body->previous;
+    struct chain_link chain_link = {.has_previous = previous != NULL,
+                                    .is_trusted = sr_plan_is_trusted(planner, manifest)};
+    memcpy(chain_link.sha256, manifest->sha256, sizeof(chain_link.sha256));
+    if (previous != NULL) {
+        memcpy(chain_link.previous, previous->sha256.data, sizeof(chain_link.previous));
+    }
+    sr_buf_append(&planner->links, &chain_link, sizeof(chain_link));
+    sr_manifest_free(manifest);
+    return !chain_link.is_trusted;
+}
+
+void sr_plan_resolve_links(struct sr_planner *planner)
+{
+    const struct chain_link *list = (const struct chain_link *)(const void *)planner->links.data;
+    for (size_t i = planner->links.size / sizeof(*list); i-- > 0;) {
+        bool is_referenced = remove_reference(planner, list[i].sha256);
+        if ((is_referenced || list[i].is_trusted) && list[i].has_previous) {
+            add_reference(planner, list[i].previous);
+        }
+    }
+    sr_buf_close(&planner->links);
+}
+
+void sr_plan_signer_close(struct sr_planner *planner)
+{
+    sr_buf_close(&planner->links);
+    sr_buf_close(&planner->referenced);
+    sr_buf_close(&planner->keys);
+}

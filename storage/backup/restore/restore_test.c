@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs one restore test, step by step.
+ *
+ *   plan ──► room? ──► fetch ──► stage, read back, compare ──► a signed result
+ *     └────────┴─────────┴─────────┴──► a failure: the backup is to blame: a bad result
+ *                                                  the target or this machine is: an error
+ */
+#include "storage/backup/restore/restore_test.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/tree.h"
+#include "storage/backup/restore/restore_test_internal.h"
+#include "storage/backup/restore/stage.h"
+
+/* If an archive is pruned after the target was listed, plan again, at most this often. */
+#define PLANS_MAX 3
+#define PAUSE_MS  1000
+
+static bool is_stopped(const struct test_run *test_run)
+{
+    const atomic_bool *stop = test_run->options->stop;
+    return stop != NULL && atomic_load(stop);
+}
+
+static void report_progress(const struct test_run *test_run, const char *phase, uint64_t done,
+                            uint64_t size)
+{
+    if (test_run->options->progress != NULL) {
+        test_run->options->progress(test_run->options->arg, phase, done, size);
+    }
+}
+
+static uint64_t wall_ms(const struct test_run *test_run)
+{
+    return test_run->options->wall_ms(test_run->options->arg);
+}
+
+/* ---- Which archive ---- */
+
+static void set_bytes(ProtobufCBinaryData *out, uint8_t *copy, const void *data, size_t size)
+{
+    memcpy(copy, data, size);
+    *out = (ProtobufCBinaryData){.data = copy, .len = size};
+}
+
+static void name_archive(struct test_run *test_run, uint64_t cluster_id, const char *target,
+                         uint64_t sequence, const uint8_t *archive_id, const uint8_t *sha256)
+{
+    struct sr_restore_test_result *result = test_run->result;
+    Strongroom__RestoreTestResult *body = &result->body;
+    (void)snprintf(result->target_name, sizeof(result->target_name), "%s", target);
+    body->cluster_id = cluster_id;
+    body->target = result->target_name;
+    body->sequence = sequence;
+    set_bytes(&body->archive_id, result->archive_id, archive_id, SR_ARCHIVE_ID_BYTES);
+    set_bytes(&body->manifest_sha256, result->manifest_sha256, sha256, SR_MANIFEST_HASH_BYTES);
+    test_run->is_known = true;
+}
+
+static void start_test(struct test_run *test_run)
+{
+    const struct sr_restore_test_options *options = test_run->options;
+    struct sr_restore_test_result *result = test_run->result;
+    strongroom__restore_test_result__init(&result->body);
+    result->body.format = SR_MANIFEST_FORMAT;
+    result->body.started_ms = wall_ms(test_run);
+    (void)snprintf(result->tester, sizeof(result->tester), "%s", options->tester);
+    result->body.tester = result->tester;
+    result->body.reason = result->reason;
+    if (options->sequence != 0) {
+        name_archive(test_run, options->cluster_id, options->target_name, options->sequence,
+                     options->archive_id, options->manifest_sha256);
+    }
+}
+
+/* ---- Plan ---- */
+
+static int plan_once(struct test_run *test_run, struct sr_err *err)
+{
+    const struct sr_restore_test_options *options = test_run->options;
+    struct sr_restore_options plan_options = {.cluster_id = options->cluster_id,
+                                              .signed_by = options->fingerprint,
+                                              .public_key = options->public_key,
+                                              .target = options->target_name,
+                                              .sequence = options->sequence};
+    report_progress(test_run, "looking at what is there", 0, 0);
+    sr_plan_free(test_run->plan);
+    test_run->plan = NULL;
+    return sr_plan_create(options->target, &plan_options, &test_run->plan, err);
+}
+
+static int check_base(struct test_run *test_run, struct sr_err *err)
+{
+    const struct sr_restore_test_options *options = test_run->options;
+    const struct sr_manifest *base = sr_plan_base(test_run->plan);
+    if (options->sequence != 0 &&
+        memcmp(base->sha256, options->manifest_sha256, SR_MANIFEST_HASH_BYTES) != 0) {
+        return sr_err_set(err, SR_REJECTED,
+                          "swapped: the manifest of snapshot %" PRIu64
+                          " is not the one that was put there",
+                          options->sequence);
+    }
+    sr_check(base->body->archive_id.len == SR_ARCHIVE_ID_BYTES);
+    memcpy(test_run->result->fingerprint, test_run->plan->fingerprint,
+           sizeof(test_run->result->fingerprint));
+    name_archive(test_run, base->body->cluster_id, base->body->target, base->body->sequence,
+                 base->body->archive_id.data, base->sha256);
+    return SR_OK;
+}
+
+static bool may_be_transient(int status)
+{
+    return status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_REJECTED;
+}
+
+static int make_plan(struct test_run *test_run, struct sr_err *err)
+{
+    int status = plan_once(test_run, err);
+    for (int i = 1; i < PLANS_MAX && may_be_transient(status) && !is_stopped(test_run); i++) {
+        (void)sr_clock_sleep(PAUSE_MS, test_run->options->stop);
+        status = plan_once(test_run, err);
+    }
+    return status == SR_OK ? check_base(test_run, err) : status;
+}
+
+/* ---- Fetch ---- */
+
+static void on_fetch(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
+{
+    report_progress(
+        arg, manifest->body->kind == SR_ARCHIVE_FULL ? "fetching the snapshot" : "fetching changes",
+        bytes, manifest->body->size);
+}
+
+static int fetch_archives(struct test_run *test_run, struct sr_err *err)
+{
+    int status = sr_restore_test_check_space(test_run, err);
+    for (size_t i = 0; status == SR_OK && i < test_run->plan->step_count; i++) {
+        status = sr_fetch_archive(&test_run->fetch, test_run->plan->steps[i], err);
+    }
+    return status;
+}
+
+/* ---- Stage ---- */
+
+static void on_stage(void *arg, size_t number, uint64_t bytes)
+{
+    const struct test_run *test_run = arg;
+    report_progress(arg, number == 0 ? "restoring the snapshot" : "restoring changes", bytes,
+                    test_run->plan->steps[number]->body->size);
+}
+
+static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct sr_err *err)
+{
+    const struct sr_restore_test_options *options = test_run->options;
+    struct sr_stage stage = {
+        .plan = test_run->plan,
+        .fetch = &test_run->fetch,
+        .keys = &options->keys,
+        .subjects = options->subjects,
+        .staged = {.writer = {.dir = test_run->state,
+                              .keyring = test_run->keyring,
+                              .cluster_id = test_run->cluster_id,
+                              .member_id = test_run->member_id,
+                              .disk_reserve_bytes = options->disk_reserve_bytes},
+                   .configuration = sr_bytes_of("drill")}, /* no node ever starts with it */
+        .stopping = options->stop,
+        .progress = on_stage,
+        .arg = test_run,
+    };
+    return sr_stage_run(&stage, ret, err);
+}
+
+static int restore(struct test_run *test_run, struct sr_err *err)
+{
+    struct sr_restore_test_result *result = test_run->result;
+    const struct sr_manifest *last = sr_plan_last(test_run->plan);
+    struct sr_stage_result stage_result = {0};
+    int status = stage(test_run, &stage_result, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    if (!stage_result.state_hash_is_verified) {
+        return sr_err_set(err, SR_CORRUPT, "the manifest of %s has no state hash to compare with",
+                          last->body->object);
+    }
+    result->body.revision = stage_result.staged.revision;
+    result->body.incremental_sequence =
+        last->body->kind == SR_ARCHIVE_INCREMENTAL ? last->body->sequence : 0;
+    set_bytes(&result->body.state_hash, result->state_hash, stage_result.keyed_state,
+              sizeof(stage_result.keyed_state));
+    result->versions = stage_result.staged.versions;
+    return SR_OK;
+}
+
+/* ---- The result ---- */
+
+/* Whether @status is the fault of the backup. Otherwise @err says what is wrong. */
+static bool is_backup_fault(const struct test_run *test_run, int status, struct sr_err *err)
+{
+    struct sr_err other = {0};
+    bool is_fault = status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
+                    status == SR_FORMAT;
+    /* The cluster's own secret must decrypt its backups; a recovery key may be foreign. */
+    is_fault = is_fault || (status == SR_KEY && test_run->options->keys.secret != NULL);
+    if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
+        return false;
+    }
+    /* A target that is gone, or refuses us, gives the same statuses. So probe it. */
+    struct sr_target *key_target = test_run->options->subjects.target;
+    if (sr_target_probe(test_run->options->target, false, &other) != SR_OK ||
+        (key_target != NULL && sr_target_probe(key_target, false, &other) != SR_OK)) {
+        *err = other;
+        return false;
+    }
+    return true;
+}
+
+/* Make @text valid for a proof: short, whole characters, no control characters. */
+static void set_reason(struct sr_restore_test_result *result, const char *text)
+{
+    size_t size = strnlen(text, SR_MANIFEST_TEXT_CHARS_MAX + 1);
+    while (size > SR_MANIFEST_TEXT_CHARS_MAX ||
+           (size > 0 && ((unsigned char)text[size] & 0xc0) == 0x80)) {
+        size--;
+    }
+    for (size_t i = 0; i < size; i++) {
+        unsigned char before = i == 0 ? 0 : (unsigned char)result->reason[i - 1];
+        bool is_printable = sr_manifest_is_text_byte(before, (unsigned char)text[i]);
+        result->reason[i] = (char)(is_printable ? text[i] : '?');
+    }
+    result->reason[size] = 0;
+}
+
+static int finish_test(struct test_run *test_run, int status, struct sr_err *err)
+{
+    struct sr_restore_test_result *result = test_run->result;
+    if (status != SR_OK && !is_backup_fault(test_run, status, err)) {
+        return err->status == SR_OK ? status : err->status;
+    }
+    result->body.success = status == SR_OK;
+    if (status != SR_OK) {
+        set_reason(result, err->text);
+    }
+    uint64_t now_ms = wall_ms(test_run);
+    result->body.bytes = test_run->fetch.fetched_bytes;
+    /* If the clock was set back meanwhile, the duration is unknown. */
+    result->body.finished_ms = now_ms > result->body.started_ms ? now_ms : result->body.started_ms;
+    return sr_test_result_sign(&result->body, test_run->options->signing_seed, &result->file, err);
+}
+
+static int run_test(struct test_run *test_run, struct sr_err *err)
+{
+    int status = sr_restore_test_make_workdir(test_run, err);
+    if (status == SR_OK) {
+        status = make_plan(test_run, err);
+    }
+    if (status == SR_OK) {
+        status = fetch_archives(test_run, err);
+    }
+    if (status == SR_OK) {
+        status = restore(test_run, err);
+    }
+    return status;
+}
+
+int sr_restore_test(const struct sr_restore_test_options *options,
+                    struct sr_restore_test_result **ret, struct sr_err *err)
+{
+    struct sr_err ignored = {0};
+    struct test_run test_run = {.options = options, .result = sr_zalloc(sizeof(*test_run.result))};
+    test_run.fetch = (struct sr_fetch){.target = options->target,
+                                       .dir = test_run.fetched,
+                                       .is_background = true,
+                                       .stopping = options->stop,
+                                       .progress = on_fetch,
+                                       .arg = &test_run};
+    start_test(&test_run);
+    int status = finish_test(&test_run, run_test(&test_run, err), err);
+    sr_plan_free(test_run.plan);
+    sr_keyring_close(test_run.keyring);
+    (void)sr_tree_remove_slowly(options->work, options->stop, &ignored);
+    if (status == SR_OK) {
+        *ret = test_run.result;
+    } else {
+        sr_restore_test_result_close(test_run.result);
+    }
+    return status;
+}
+
+void sr_restore_test_result_close(struct sr_restore_test_result *result)
+{
+    if (result != NULL) {
+        sr_buf_close(&result->file);
+        sr_free(result);
+    }
+}
+
+int sr_restore_test_result_put(const struct sr_restore_test_result *result,
+                               struct sr_target *target, struct sr_err *err)
+{
+    struct sr_target_put_options options = {.replace = true};
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    sr_test_result_name(result->body.cluster_id, result->body.sequence, name);
+    return sr_target_put_bytes(target, name, result->file.data, result->file.size, &options, err);
+}

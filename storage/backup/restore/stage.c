@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Restores the archives of a plan one after the other. Header and totals of each are compared with
+ * its signed manifest, and the state at the end with the last manifest.
+ */
+#include "storage/backup/restore/stage.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+
+struct staging {
+    struct sr_stage *stage;
+    struct sr_staged *staged;
+    struct sr_archive_keys keys;
+    size_t number; /* of the step */
+    int fd;        /* of its archive */
+    uint64_t bytes;
+    struct sr_archive_info info; /* of the last archive that was read; it matches its manifest */
+};
+
+/* ---- One archive ---- */
+
+static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
+{
+    struct staging *staging = arg;
+    const struct sr_stage *stage = staging->stage;
+    ssize_t got = 0;
+    if (stage->stopping != NULL && atomic_load(stage->stopping)) {
+        return sr_err_set(err, SR_CLOSED, "it is to stop");
+    }
+    do {
+        got = read(staging->fd, data, size);
+    } while (got < 0 && errno == EINTR);
+    if (got < 0) {
+        return sr_err_errno(err, SR_IO, errno, "read the archive");
+    }
+    staging->bytes += (uint64_t)got;
+    if (stage->progress != NULL) {
+        stage->progress(stage->arg, staging->number, staging->bytes);
+    }
+    *ret_size = (size_t)got;
+    return SR_OK;
+}
+
+static int put_chunks(struct staging *staging, struct sr_archive_reader *reader, struct sr_err *err)
+{
+    struct sr_snapshot_chunk chunk = {0};
+    int status = sr_staged_begin(staging->staged, sr_archive_reader_header(reader), err);
+    while (status == SR_OK && !chunk.last) {
+        status = sr_archive_reader_next(reader, &chunk, err);
+        if (status == SR_OK) {
+            status = sr_staged_put(staging->staged, &chunk, err);
+        }
+    }
+    return status == SR_OK ? sr_staged_end(staging->staged, err) : status;
+}
+
+/* The reader returns the header before it is authenticated. The manifest is signed, so compare the
+ * two before any content of the archive is read. */
+static int put_archive(struct staging *staging, const struct sr_manifest *manifest,
+                       struct sr_err *err)
+{
+    struct sr_archive_source source = {.get = get, .arg = staging};
+    struct sr_archive_reader *reader = NULL;
+    int status = sr_archive_reader_open(&source, &staging->keys, &reader, err);
+    if (status == SR_OK) {
+        status = sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err);
+    }
+    if (status == SR_OK) {
+        status = put_chunks(staging, reader, err);
+    }
+    if (status == SR_OK) {
+        sr_archive_reader_info(reader, &staging->info);
+        status = sr_manifest_check_info(manifest, &staging->info, err);
+    }
+    sr_archive_reader_close(reader);
+    return status;
+}
+
+static int put_step(struct staging *staging, struct sr_err *err)
+{
+    const struct sr_manifest *manifest = staging->stage->plan->steps[staging->number];
+    char path[PATH_MAX];
+    int status = sr_fetch_path(staging->stage->fetch, manifest, path, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    staging->bytes = 0;
+    staging->fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (staging->fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "open %s", path);
+    }
+    (void)posix_fadvise(staging->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
+    status = put_archive(staging, manifest, err);
+    close(staging->fd);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", manifest->body->object);
+}
+
+/* ---- What came of it ---- */
+
+/* At the end of a whole archive, revision and state hash must be those of its manifest. */
+static int compare_hash(const struct staging *staging, struct sr_stage_result *result,
+                        struct sr_err *err)
+{
+    const struct sr_plan *plan = staging->stage->plan;
+    const Strongroom__Manifest *body = sr_plan_last(plan)->body;
+    const struct sr_staged_result *staged = &result->staged;
+    if (sr_plan_stops_within(plan)) {
+        return plan->until_revision == 0 || staged->revision == plan->until_revision
+                   ? SR_OK
+                   : sr_err_set(err, SR_CORRUPT, "revision %" PRId64 " was reached, not %" PRId64,
+                                staged->revision, plan->until_revision);
+    }
+    if (staged->revision != body->until_revision) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "revision %" PRId64 " was reached, and the manifest %s says %" PRId64,
+                          staged->revision, body->object, body->until_revision);
+    }
+    if (body->state_hash.len != sizeof(staged->state_hash) || !staged->state_hash_is_original) {
+        return SR_OK;
+    }
+    if (memcmp(staged->state_hash, staging->info.state_hash, sizeof(staged->state_hash)) != 0) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the state hash is another one than the manifest of %s says",
+                          body->object);
+    }
+    result->state_hash_is_verified = true;
+    memcpy(result->keyed_state, staging->info.keyed_state, sizeof(result->keyed_state));
+    return SR_OK;
+}
+
+static int stage_archives(struct staging *staging, struct sr_stage_result *result,
+                          struct sr_err *err)
+{
+    const struct sr_plan *plan = staging->stage->plan;
+    int status = SR_OK;
+    for (; status == SR_OK && staging->number < plan->step_count; staging->number++) {
+        if (staging->number > 0 && sr_staged_is_complete(staging->staged)) {
+            break;
+        }
+        sr_staged_until(staging->staged,
+                        staging->number + 1 == plan->step_count ? plan->last_until_ms : 0);
+        status = put_step(staging, err);
+    }
+    if (status == SR_OK) {
+        status = sr_staged_finish(staging->staged, &result->staged, err);
+    }
+    return status == SR_OK ? compare_hash(staging, result, err) : status;
+}
+
+int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err)
+{
+    struct sr_stage_result result = {0};
+    struct staging staging = {.stage = stage, .keys = sr_archive_keys_of(stage->keys), .fd = -1};
+    sr_check(stage->plan->step_count > 0);
+    stage->staged.from_cluster_id = stage->plan->cluster_id;
+    stage->staged.until_revision = stage->plan->until_revision;
+    stage->staged.until_ms = 0; /* set for the last step only */
+    stage->staged.stopping = stage->stopping;
+    struct sr_buf keys = {0};
+    int status = sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target,
+                                     *stage->keys, &keys, err);
+    stage->staged.subject_keys = (struct sr_bytes){keys.data, keys.size};
+    stage->staged.drops_keyless = stage->subjects.drops_keyless;
+    if (status == SR_OK) {
+        status = sr_staged_open(&stage->staged, &staging.staged, err);
+    }
+    if (status == SR_OK) {
+        status = stage_archives(&staging, &result, err);
+    }
+    sr_staged_close(staging.staged);
+    sr_buf_wipe(&keys);
+    if (status == SR_OK) {
+        *ret = result;
+    }
+    return status;
+}

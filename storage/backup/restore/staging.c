@@ -1,0 +1,390 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds a state from backups. A snapshot writer takes the full backup, and incremental ones
+ * continue in the memtable of its store. Applied index stays 0 until finish, so nobody takes the
+ * remains of a failure for a state.
+ *
+ * While the state is finished, a pin keeps versions that the new compact revision supersedes. So
+ * everything that was put can be read back and compared. The node that installs the directory
+ * compacts it.
+ */
+#include "storage/backup/restore/staging.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/backup/restore/staging_impl.h"
+#include "storage/mvcc/dedup/request_ids.h"
+
+/* Entries of a transaction. The index buffer holds as many headers while it fills, and as many
+ * while it flushes. Fewer than on a node, to save memory. */
+#define STAGED_ENTRIES_MAX      20000
+#define STAGED_INDEX_BUFFER_MAX 40000
+
+/* ---- Open ---- */
+
+static int check_options(const struct sr_staged_options *options, struct sr_err *err)
+{
+    if (options->configuration.size == 0 ||
+        options->configuration.size > SR_CONFIGURATION_BYTES_MAX) {
+        return sr_err_set(err, SR_INVALID, "a configuration of %zu bytes",
+                          options->configuration.size);
+    }
+    if (options->until_revision < 0 || options->revision_bump < 0 ||
+        options->revision_bump > INT64_MAX / 2) {
+        return sr_err_set(err, SR_INVALID, "a revision that cannot be");
+    }
+    return SR_OK;
+}
+
+int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **ret,
+                   struct sr_err *err)
+{
+    struct sr_staged *staged;
+    int status = check_options(options, err);
+
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "stage an archive");
+    }
+    staged = sr_zalloc(sizeof(*staged));
+    staged->options = *options;
+    sr_buf_append(&staged->configuration, options->configuration.data, options->configuration.size);
+    sr_buf_append(&staged->membership, options->membership.data, options->membership.size);
+    staged->new_cluster = (struct sr_snapshot_new_cluster){
+        .from_cluster_id = options->from_cluster_id,
+        .configuration = {staged->configuration.data, staged->configuration.size},
+        .membership = {staged->membership.data, staged->membership.size}};
+    staged->hash = sr_statehash_new();
+    staged->sum = EVP_MD_CTX_new();
+    sr_check(staged->sum != NULL && EVP_DigestInit_ex2(staged->sum, EVP_sha256(), NULL) == 1);
+    if (staged->options.writer.staged_entries_max == 0) {
+        staged->options.writer.staged_entries_max = STAGED_ENTRIES_MAX;
+    }
+    status = sr_snapshot_writer_open_new_cluster(&staged->options.writer, &staged->new_cluster,
+                                                 &staged->writer, err);
+    if (status != SR_OK) {
+        sr_staged_close(staged);
+        return sr_err_prefix(err, "stage an archive");
+    }
+    staged->writer->store->options.index_buffer_entries_max = STAGED_INDEX_BUFFER_MAX;
+    *ret = staged;
+    return SR_OK;
+}
+
+void sr_staged_close(struct sr_staged *staged)
+{
+    if (staged == NULL) {
+        return;
+    }
+    if (staged->pinned) {
+        sr_pin_end(staged->writer->store, &staged->pin);
+    }
+    sr_snapshot_writer_close(staged->writer);
+    sr_statehash_free(staged->hash);
+    EVP_MD_CTX_free(staged->sum);
+    sr_buf_close(&staged->configuration);
+    sr_buf_close(&staged->membership);
+    sr_buf_wipe(&staged->audit_state);
+    sr_free(staged);
+}
+
+int64_t sr_staged_revision(const struct sr_staged *staged)
+{
+    return staged->state.revision;
+}
+
+void sr_staged_until(struct sr_staged *staged, uint64_t until_ms)
+{
+    staged->options.until_ms = until_ms;
+}
+
+bool sr_staged_is_complete(const struct sr_staged *staged)
+{
+    int64_t bound = staged->options.until_revision;
+
+    return staged->stopped || (bound > 0 && staged->state.revision >= bound);
+}
+
+int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struct sr_err *err)
+{
+    return EVP_DigestUpdate(staged->sum, data, size) == 1
+               ? SR_OK
+               : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
+}
+
+/* ---- Archives ---- */
+
+static int check_continuity(const struct sr_staged *staged, const struct sr_archive_header *header,
+                            struct sr_err *err)
+{
+    bool full = header->kind == SR_ARCHIVE_FULL;
+    int64_t bound = staged->options.until_revision;
+    int64_t reached = staged->state.revision;
+
+    if (header->cluster_id != staged->options.from_cluster_id) {
+        return sr_err_set(err, SR_REJECTED, "it is of cluster %016llx, not of %016llx",
+                          (unsigned long long)header->cluster_id,
+                          (unsigned long long)staged->options.from_cluster_id);
+    }
+    if (staged->phase != SR_STAGED_EMPTY && staged->phase != SR_STAGED_READY) {
+        return sr_err_set(err, SR_REJECTED, "the archive before it is not whole");
+    }
+    if (full != (staged->phase == SR_STAGED_EMPTY)) {
+        return sr_err_set(err, SR_REJECTED,
+                          full ? "there is a full archive already"
+                               : "changes need a full archive before them");
+    }
+    if (full && bound > 0 && header->revision > bound) {
+        return sr_err_set(err, SR_REJECTED,
+                          "it is of revision %lld, and only %lld is wanted: take an earlier one",
+                          (long long)header->revision, (long long)bound);
+    }
+    if (header->revision >= INT64_MAX - staged->options.revision_bump) {
+        return sr_err_set(err, SR_REJECTED, "after revision %lld there are not %lld more",
+                          (long long)header->revision, (long long)staged->options.revision_bump);
+    }
+    if (!full && header->since > reached) {
+        return sr_err_set(err, SR_REJECTED,
+                          "it begins after revision %lld, and only %lld is there: changes between "
+                          "are missing",
+                          (long long)header->since, (long long)reached);
+    }
+    return SR_OK;
+}
+
+int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *header,
+                    struct sr_err *err)
+{
+    int status = check_continuity(staged, header, err);
+
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "stage an archive");
+    }
+    sr_archive_check_begin(&staged->check, header);
+    staged->phase = header->kind == SR_ARCHIVE_FULL ? SR_STAGED_FULL : SR_STAGED_INCREMENTAL;
+    staged->base = staged->state.revision;
+    staged->added = false;
+    staged->marker = (struct sr_time_marker){0};
+    return SR_OK;
+}
+
+static int put_full(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                    struct sr_err *err)
+{
+    int status = sr_snapshot_writer_put(staged->writer, chunk, err);
+
+    if (status == SR_OK && chunk->data.data[0] == SR_SNAPSHOT_VERSIONS) {
+        status = sr_staged_sum(staged, chunk->data.data + 1, chunk->data.size - 1, err);
+    }
+    return status;
+}
+
+/* Put a chunk. It must be the next one of the archive. */
+static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                     struct sr_err *err)
+{
+    struct sr_archive_check check = staged->check;
+    int status;
+
+    if (chunk->number != check.info.chunks) {
+        return sr_err_set(err, SR_CORRUPT, "chunk %llu: %llu was expected",
+                          (unsigned long long)chunk->number, (unsigned long long)check.info.chunks);
+    }
+    status = sr_archive_check_chunk(&check, chunk->data, err);
+    if (status == SR_OK &&
+        memcmp(check.info.content, chunk->content, sizeof(chunk->content)) != 0) {
+        status = sr_err_set(err, SR_CORRUPT, "chunk %llu: its checksum is another",
+                            (unsigned long long)chunk->number);
+    }
+    if (status == SR_OK) {
+        status = staged->phase == SR_STAGED_FULL ? put_full(staged, chunk, err)
+                                                 : sr_staged_put_incremental(staged, chunk, err);
+    }
+    if (status == SR_OK) {
+        staged->check = check;
+    }
+    return status;
+}
+
+int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                  struct sr_err *err)
+{
+    int status;
+
+    if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_INCREMENTAL) {
+        return sr_err_set(err, SR_CLOSED, "stage an archive: none was begun, or it has failed");
+    }
+    status = put_chunk(staged, chunk, err);
+    if (status == SR_OK || status == SR_NO_SPACE) {
+        return status;
+    }
+    staged->phase = SR_STAGED_FAILED;
+    return sr_err_prefix(err, "stage an archive");
+}
+
+static void end_full(struct sr_staged *staged)
+{
+    staged->state = staged->writer->point.state;
+    staged->versions = staged->check.info.versions;
+    staged->requests = staged->check.info.requests;
+    staged->original = true;
+    /* The snapshot writer counts on from here; the versions that follow are ours. */
+    staged->writer->store->apply.revision = staged->state.revision;
+}
+
+int sr_staged_end(struct sr_staged *staged, struct sr_err *err)
+{
+    int status = SR_OK;
+
+    if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_INCREMENTAL) {
+        return sr_err_set(err, SR_CLOSED, "stage an archive: none was begun, or it has failed");
+    }
+    if (!staged->check.ended) {
+        return sr_err_set(err, SR_AGAIN, "stage an archive: chunks are missing");
+    }
+    if (staged->phase == SR_STAGED_FULL) {
+        end_full(staged);
+    } else {
+        status = sr_staged_end_incremental(staged, err);
+    }
+    staged->phase = status == SR_OK ? SR_STAGED_READY : SR_STAGED_FAILED;
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");
+}
+
+static int put_chunks(struct sr_staged *staged, struct sr_archive_reader *reader,
+                      struct sr_err *err)
+{
+    struct sr_snapshot_chunk chunk = {0};
+    int status = sr_staged_begin(staged, sr_archive_reader_header(reader), err);
+
+    while (status == SR_OK && !chunk.last) {
+        status = sr_archive_reader_next(reader, &chunk, err);
+        if (status == SR_OK) {
+            status = sr_staged_put(staged, &chunk, err);
+        }
+    }
+    return status == SR_OK ? sr_staged_end(staged, err) : status;
+}
+
+int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_source *source,
+                          const struct sr_archive_keys *keys, struct sr_archive_info *ret,
+                          struct sr_err *err)
+{
+    struct sr_archive_reader *reader = NULL;
+    int status = sr_archive_reader_open(source, keys, &reader, err);
+
+    if (status == SR_OK) {
+        status = put_chunks(staged, reader, err);
+    }
+    if (status == SR_OK && ret != NULL) {
+        sr_archive_reader_info(reader, ret);
+    }
+    sr_archive_reader_close(reader);
+    return status;
+}
+
+/* ---- Finish ---- */
+
+/* The header of the final state, with the bump. */
+static void build_final_header(const struct sr_staged *staged, struct sr_snapshot_header *ret)
+{
+    *ret = staged->writer->point;
+    ret->state = staged->state;
+    if (staged->audit_state.size > 0) {
+        ret->system_records[SR_SYSTEM_AUDIT].packed =
+            (struct sr_bytes){staged->audit_state.data, staged->audit_state.size};
+    }
+    ret->state.leases_granted = staged->writer->store->apply.leases_granted;
+    ret->lease_count = sr_lease_count(staged->writer->store);
+    ret->state.revision += staged->options.revision_bump;
+    if (staged->options.compact_revision > ret->state.compact_revision) {
+        ret->state.compact_revision = staged->options.compact_revision;
+    }
+    if (staged->options.mark_compacted) {
+        ret->state.compact_revision = ret->state.revision;
+    }
+    sr_snapshot_new_cluster_header(&staged->new_cluster, staged->options.writer.cluster_id, ret);
+}
+
+static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
+{
+    struct sr_snapshot_writer *writer = staged->writer;
+    struct sr_snapshot_header header;
+    int status = sr_snapshot_writer_flush(writer, false, err); /* finish a flush that ran out of
+                                                                * space */
+
+    build_final_header(staged, &header);
+    if (status == SR_OK && !staged->pinned) {
+        status = sr_pin_begin(writer->store, &staged->pin, err);
+        staged->pinned = status == SR_OK;
+    }
+    if (status == SR_OK) {
+        status = sr_snapshot_writer_set_state(writer, &header, err);
+    }
+    if (status == SR_OK) {
+        status = sr_snapshot_writer_flush(writer, true, err);
+    }
+    return status == SR_OK ? sr_store_drain_index_buffer(writer->store, err) : status;
+}
+
+static int finish_state(struct sr_staged *staged, struct sr_err *err)
+{
+    int status = flush_final_state(staged, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_pin_end(staged->writer->store, &staged->pin);
+    staged->pinned = false;
+    status = sr_snapshot_writer_reopen(staged->writer, err);
+    if (status == SR_OK) {
+        status = sr_snapshot_writer_check_count(staged->writer, staged->versions, err);
+    }
+    if (status == SR_OK) {
+        status = sr_staged_verify(staged, err);
+    }
+    return status;
+}
+
+static void fill_result(const struct sr_staged *staged, struct sr_staged_result *ret)
+{
+    const struct sr_state *state = &staged->state;
+
+    *ret = (struct sr_staged_result){.revision = state->revision,
+                                     .compact_revision = state->compact_revision,
+                                     .final_revision = sr_store_revision(staged->writer->store),
+                                     .erased = staged->erased,
+                                     .keyless = staged->keyless,
+                                     .index = state->applied_index,
+                                     .term = state->term,
+                                     .time_ms = staged->time_ms,
+                                     .versions = staged->versions,
+                                     .requests = sr_requests_count(staged->writer->store),
+                                     .state_hash_is_original = staged->original};
+    memcpy(ret->state_hash, state->hash, sizeof(ret->state_hash));
+}
+
+int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)
+{
+    int status;
+
+    if (staged->phase == SR_STAGED_FAILED || staged->writer->store == NULL) {
+        return sr_err_set(err, SR_CLOSED, "stage an archive: it has failed before");
+    }
+    if (staged->phase != SR_STAGED_READY) {
+        return sr_err_set(err, SR_AGAIN, "stage an archive: it is not whole");
+    }
+    status = finish_state(staged, err);
+    if (status == SR_NO_SPACE) {
+        return sr_err_prefix(err, "stage an archive");
+    }
+    if (status == SR_OK) {
+        status = sr_staged_import_subjects(staged, err);
+    }
+    if (status == SR_OK) {
+        fill_result(staged, ret);
+    }
+    staged->phase = SR_STAGED_FAILED; /* there is nothing left to be done */
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the first state of a new cluster from backups: a full one, then incremental ones, up to
+ * the wanted revision or time.
+ *
+ *   open ──► (begin ──► put each chunk ──► end)* ──► finish
+ *              full first, then incremental, in order
+ *
+ * begin refuses an archive that does not fit: one of another cluster, one after a gap, or an
+ * incremental one without a full one. An incremental backup may overlap with what is there; the
+ * overlap is skipped. finish completes the state, reads it back from disk, and compares it with
+ * what was put. The directory must be empty at the start. After a failure, delete it.
+ *
+ * Blocks. Use it on one thread at a time. Memory is bounded by one chunk and one memtable.
+ */
+#ifndef SR_STORAGE_BACKUP_RESTORE_STAGING_H
+#define SR_STORAGE_BACKUP_RESTORE_STAGING_H
+
+#include <stdatomic.h>
+
+#include "storage/backup/archive.h"
+#include "storage/state/audit/audit_offline.h"
+
+struct sr_staged;
+
+struct sr_staged_options {
+    struct sr_snapshot_writer_options writer; /* dir, keyring, ids of the NEW cluster and so on */
+    uint64_t from_cluster_id;                 /* of the archives */
+    struct sr_bytes configuration;            /* of the new cluster, as libraft packs it; copied */
+    struct sr_bytes membership; /* its packed cluster record; empty: the leader makes it */
+    int64_t until_revision;     /* stop at this revision; 0: no bound */
+    uint64_t until_ms;          /* stop at the state of this time; 0: no bound */
+    /* Added to the last revision. Clients may have seen later revisions that are lost with the old
+     * cluster. The bump keeps them from taking a new revision for one of those. */
+    int64_t revision_bump;
+    /* Mark the new state as compacted at its last revision. Then clients that watch from an earlier
+     * revision get an error, and throw their caches away. */
+    bool mark_compacted;
+    int64_t compact_revision; /* the new state is compacted here at least; -1, 0: it need not be */
+    struct sr_bytes subject_keys;  /* opened (subject_keys.h); borrowed; empty: there are none */
+    bool drops_keyless;            /* as in struct sr_subject_source */
+    struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
+    /* Set it from any thread: finish ends soon, with SR_CLOSED. NULL: never. */
+    const atomic_bool *stopping;
+};
+
+int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **ret,
+                   struct sr_err *err);
+/* Set another time bound for the archives that follow; 0: none. */
+void sr_staged_until(struct sr_staged *staged, uint64_t until_ms);
+/* Begin the next archive. SR_REJECTED: it does not fit, and the text says why; nothing has
+ * changed. */
+int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *header,
+                    struct sr_err *err);
+/* Put the next chunk of the archive; it is copied. Records beyond the bound are checked, but not
+ * stored. SR_CORRUPT, SR_FORMAT. SR_NO_SPACE: put the same chunk again when there is room. After
+ * any other error the directory is worthless. */
+int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                  struct sr_err *err);
+/* End the archive after its last chunk. SR_AGAIN: chunks are missing. */
+int sr_staged_end(struct sr_staged *staged, struct sr_err *err);
+/* The last revision so far. */
+int64_t sr_staged_revision(const struct sr_staged *staged);
+/* Whether the bound is reached. Then no further archive is needed. */
+bool sr_staged_is_complete(const struct sr_staged *staged);
+
+struct sr_staged_result {
+    int64_t revision; /* the last one of the old cluster that was restored */
+    int64_t compact_revision;
+    int64_t final_revision; /* with the bump */
+    uint64_t index;         /* of the state: the new cluster's log begins after it */
+    uint64_t term;
+    uint64_t time_ms; /* of the last mark at or before it; 0: none */
+    uint64_t versions;
+    uint64_t requests;
+    uint64_t erased;  /* records that were deleted, since their subjects are erased */
+    uint64_t keyless; /* likewise, since their keys are lost */
+    uint8_t state_hash[32];
+    bool state_hash_is_original; /* the old cluster had the same hash at this revision */
+};
+/* Complete the state. SR_REJECTED: the bound is before the full backup, which cannot be undone.
+ * SR_NO_SPACE: call again when there is room. SR_CORRUPT: the disk has something else than what was
+ * put. SR_CLOSED: options.stopping was set. */
+int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err);
+void sr_staged_close(struct sr_staged *staged); /* NULL is fine */
+
+/* Read the whole archive @source: begin, put each chunk, end. */
+int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_source *source,
+                          const struct sr_archive_keys *keys, struct sr_archive_info *ret,
+                          struct sr_err *err);
+
+#endif

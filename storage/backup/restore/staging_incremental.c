@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Adds incremental backups to a staged state. If the disk fills up in the middle of a chunk, the
+ * same chunk is put again later. Versions that were already taken are recognised by their revision
+ * and position, and skipped.
+ */
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/backup/restore/staging_impl.h"
+#include "storage/mvcc/dedup/request_ids.h"
+#include "storage/snapshot/leases.h"
+
+#define LOST_TTL 60
+
+/* ---- Versions ---- */
+
+static int end_link(struct sr_staged *staged, struct sr_err *err)
+{
+    if (!staged->link_open) {
+        return SR_OK;
+    }
+    staged->link_open = false;
+    return sr_statehash_end(staged->hash, staged->state.hash, err);
+}
+
+/* Everything before @revision is complete, so it may be flushed. */
+static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_err *err)
+{
+    int status;
+
+    sr_check(revision > staged->state.revision); /* is_staged has skipped the others */
+    status = end_link(staged, err);
+    if (status == SR_OK) {
+        status = sr_snapshot_writer_flush(staged->writer, false, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_statehash_begin(staged->hash, staged->state.hash, revision);
+    staged->link_open = true;
+    staged->added = true;
+    staged->original = false; /* until the rest of what the old cluster did is known */
+    staged->state.revision = revision;
+    staged->next_sub = 0;
+    staged->writer->store->apply.revision = revision;
+    return SR_OK;
+}
+
+/* A lease may have been granted after one backup and ended before the next. If the restore stops in
+ * between, its keys are there, but nobody knows its TTL any more. It gets a short one, since it did
+ * not live for long. */
+static void ensure_lease(struct sr_store *store, const struct sr_version *version)
+{
+    struct sr_lease lease = {
+        .id = version->lease, .ttl = LOST_TTL, .revision = version->mod_revision};
+    struct sr_lease other;
+    if (lease.id != 0 && !sr_lease_find(store, lease.id, &other)) {
+        sr_lease_add(store, &lease);
+    }
+}
+
+static int add_version(struct sr_staged *staged, const struct sr_snapshot_version *version,
+                       struct sr_bytes packed, struct sr_err *err)
+{
+    const struct sr_version *header = &version->version;
+    int status = SR_OK;
+
+    if (header->mod_revision != staged->state.revision) {
+        status = begin_revision(staged, header->mod_revision, err);
+    }
+    if (status == SR_OK && sr_snapshot_writer_is_duplicate(staged->writer, version)) {
+        status = sr_err_set(err, SR_CORRUPT, "revision %lld changes a name twice",
+                            (long long)header->mod_revision);
+    }
+    if (status == SR_OK) {
+        status = sr_staged_sum(staged, packed.data, packed.size, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    ensure_lease(staged->writer->store, header);
+    sr_writer_add(staged->writer->store, version->key, version->value, header);
+    sr_statehash_event(staged->hash, version->key, version->value, header);
+    staged->next_sub = header->sub + 1;
+    staged->versions++;
+    staged->has_encrypted |= header->encrypted;
+    return SR_OK;
+}
+
+/* Whether the version is there already: from before this archive, or from the same chunk. */
+static bool is_staged(const struct sr_staged *staged, const struct sr_version *version)
+{
+    return version->mod_revision <= staged->base ||
+           version->mod_revision < staged->state.revision ||
+           (version->mod_revision == staged->state.revision && version->sub < staged->next_sub);
+}
+
+static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(data.data, data.size);
+    int64_t bound = staged->options.until_revision;
+    struct sr_snapshot_version version = {0};
+    int status = SR_OK;
+
+    (void)sr_read_u8(&reader); /* its kind */
+    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+        size_t start = reader.offset;
+        status = sr_snapshot_version_read(&reader, &version, err);
+        if (status != SR_OK || is_staged(staged, &version.version)) {
+            continue;
+        }
+        if (bound > 0 && version.version.mod_revision > bound) {
+            staged->stopped = true;
+        }
+        if (staged->stopped) {
+            return SR_OK;
+        }
+        status = add_version(staged, &version,
+                             (struct sr_bytes){data.data + start, reader.offset - start}, err);
+    }
+    return status;
+}
+
+/* ---- Leases ---- */
+
+/* They get numbers of this cluster. Those that are there already came with an earlier backup. */
+static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+{
+    struct sr_store *store = staged->writer->store;
+    struct sr_reader reader = sr_reader_of(data.data, data.size);
+    int status = SR_OK;
+
+    (void)sr_read_u8(&reader); /* its kind */
+    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+        struct sr_lease lease;
+        struct sr_lease other;
+        status = sr_snapshot_lease_read(&reader, &lease, err);
+        if (status == SR_OK && !sr_lease_find(store, lease.id, &other)) {
+            lease.number = 0;
+            sr_lease_add(store, &lease);
+        }
+    }
+    return status;
+}
+
+/* ---- Requests ---- */
+
+static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(data.data, data.size);
+    struct sr_dedup_entry *item = NULL;
+    int status = end_link(staged, err);
+
+    if (status == SR_OK) {
+        status = sr_snapshot_writer_flush(staged->writer, false, err);
+    }
+    (void)sr_read_u8(&reader); /* its kind */
+    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+        status = sr_snapshot_request_read(&reader, &item, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        /* Requests that changed nothing may have been answered at the last revision after the
+         * previous backup. */
+        if (item->revision >= staged->base && item->revision <= staged->state.revision) {
+            status = sr_requests_install(staged->writer->store, item, err);
+        }
+        sr_free(item);
+    }
+    return status;
+}
+
+/* ---- The audit log ---- */
+
+/* A restore that stops within an archive still takes all its entries: what they tell has happened.
+ * After a gap it takes none, but goes on with the records. The plan tells of that. */
+static void begin_audit(struct sr_staged *staged, const struct sr_incremental_header *header)
+{
+    const struct sr_incremental_info *info = &header->info;
+    uint64_t head = staged->state.audit.head.number;
+    bool is_newer = info->audit.head.number > head;
+
+    staged->added = is_newer && info->until == staged->state.revision;
+    staged->imports_audit = is_newer && info->audit.base.number <= head;
+    if (staged->imports_audit) {
+        staged->state.audit = header->audit_log;
+        sr_buf_clear(&staged->audit_state);
+        sr_buf_append(&staged->audit_state, header->audit_record.data, header->audit_record.size);
+    }
+}
+
+static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(data.data, data.size);
+    int status = sr_snapshot_writer_flush(staged->writer, false, err);
+
+    (void)sr_read_u8(&reader); /* its kind */
+    return status == SR_OK && staged->imports_audit
+               ? sr_snapshot_writer_put_audit(staged->writer, &reader, err)
+               : status;
+}
+
+/* ---- Chunks ---- */
+
+static void advance_marker(struct sr_staged *staged)
+{
+    if (staged->marker.revision > 0 && staged->marker.revision <= staged->state.revision) {
+        staged->time_ms = staged->marker.time_ms;
+    }
+}
+
+static int put_marker(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+{
+    uint64_t bound = staged->options.until_ms;
+    struct sr_time_marker marker;
+    int status = sr_time_marker_unpack(data, &marker, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    advance_marker(staged);
+    /* What is there already cannot be undone, so a mark that only covers that does not stop. */
+    if (bound > 0 && marker.time_ms > bound && marker.revision > staged->base) {
+        staged->stopped = true;
+    }
+    if (!staged->stopped) {
+        staged->marker = marker;
+    }
+    return SR_OK;
+}
+
+int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                              struct sr_err *err)
+{
+    struct sr_incremental_header header = {0};
+    int status = SR_OK;
+
+    sr_check(staged->phase == SR_STAGED_INCREMENTAL);
+    switch ((int)chunk->data.data[0]) {
+    case SR_INCREMENTAL_HEADER:
+        status = sr_incremental_header_unpack(chunk->data, &header, err);
+        staged->incremental = header.info;
+        begin_audit(staged, &header);
+        break;
+    case SR_SNAPSHOT_AUDIT:
+        status = put_audit(staged, chunk->data, err);
+        break;
+    case SR_INCREMENTAL_MARKER:
+        status = put_marker(staged, chunk->data, err);
+        break;
+    case SR_SNAPSHOT_LEASES:
+        status = put_leases(staged, chunk->data, err);
+        break;
+    case SR_SNAPSHOT_VERSIONS:
+        status = put_versions(staged, chunk->data, err);
+        break;
+    case SR_SNAPSHOT_REQUESTS:
+        status = put_requests(staged, chunk->data, err);
+        break;
+    default: /* a trailer, which was checked */
+        break;
+    }
+    return status;
+}
+
+/* All changes are there, so take over the state at their end. It includes operations that leave no
+ * version, such as compactions. */
+static void apply_end_state(struct sr_staged *staged)
+{
+    const struct sr_incremental_info *incremental = &staged->incremental;
+    struct sr_state *state = &staged->state;
+
+    state->applied_index = incremental->index;
+    state->term = incremental->term;
+    if (incremental->compact_revision > state->compact_revision) {
+        state->compact_revision = incremental->compact_revision;
+    }
+    staged->original = incremental->at_point;
+    if (incremental->at_point) {
+        memcpy(state->hash, incremental->state_hash, sizeof(state->hash));
+    }
+}
+
+int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
+{
+    int status = end_link(staged, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    advance_marker(staged);
+    if (staged->added && !staged->stopped) {
+        apply_end_state(staged);
+    }
+    return SR_OK;
+}

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The last step of a restore, after the state was compared with what the archives have:
+ *
+ *   take the subjects' keys ──► open every sealed version ──► begin a new epoch
+ *                                  ├─ its subject is newer than the keys: give it a row
+ *                                  ├─ erased: delete the record, if it is live
+ *                                  └─ no key opens it: refuse
+ */
+#include <inttypes.h>
+
+#include "base/secret.h"
+#include "storage/audit/key_list.h"
+#include "storage/backup/restore/staging_impl.h"
+#include "storage/encryption/aead.h"
+#include "storage/mvcc/events.h"
+#include "storage/state/erasure/erasure_state.h"
+
+/* How many events one view may look at. */
+#define BATCH_EVENTS 20000
+
+struct sweep {
+    struct sr_staged *staged;
+    struct sr_store *store;
+    struct sr_subject_patterns patterns;
+    bool must_compact; /* a version, live or not, has no key, or is erased but readable */
+    struct sr_buf plain;
+    struct sr_buf to_delete;       /* names, each behind its size u16 */
+    struct sr_buf erased, keyless; /* the same names by cause, as keys of an audit entry */
+
+    int64_t revision; /* the next version is at or after (revision, sub) */
+    uint32_t sub;
+};
+
+/* The record that comes with the keys replaces that of the archive, which may be older. If the keys
+ * are lost, the patterns go on with a random one. */
+static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err *err)
+{
+    struct sr_store *store = sweep->store;
+    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
+    struct sr_bytes erasure_state = sr_read_bytes(&reader, sr_read_u32(&reader));
+    uint8_t random[SR_KEY_BYTES];
+    int status = erasure_state.size == 0
+                     ? SR_OK
+                     : sr_system_record_import(store, SR_SYSTEM_ERASURE, erasure_state,
+                                               (struct sr_bytes){0}, err);
+    if (status != SR_OK || store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+        return status;
+    }
+    sr_subject_patterns_update(&sweep->patterns, store->system_records[SR_SYSTEM_ERASURE]);
+    sr_random_bytes(random, sizeof(random));
+    status =
+        sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
+                           erasure_state.size > 0 ? sr_read_bytes(&reader, sr_reader_left(&reader))
+                                                  : (struct sr_bytes){random, sizeof(random)},
+                           err);
+    sr_secret_wipe(random, sizeof(random));
+    return status;
+}
+
+/* As sr_subject_decrypt. A value that is not sealed is older than any erasure of its subject. */
+static int check_version(struct sweep *sweep, const struct sr_events *event)
+{
+    struct sr_subject_cipher *cipher = sr_view_cipher(event->view);
+    struct sr_subjects *table = sweep->store->subjects;
+    if (!event->version.encrypted) {
+        struct sr_bytes prefix = {
+            event->key.data, sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
+        if (prefix.size == 0 || event->version.tombstone) {
+            return SR_OK;
+        }
+        struct sr_subject subject = sr_subject_named(cipher, prefix);
+        return sr_subjects_find(table, &subject, NULL) == SR_SUBJECT_ERASED ? SR_NOT_FOUND : SR_OK;
+    }
+    struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
+    sr_buf_reserve(&sweep->plain, event->value.size);
+    int status = sr_subject_decrypt(cipher, event->key, event->value, sweep->plain.data, NULL);
+    return status == SR_OK && !sr_subjects_add(table, &subject) ? SR_KEY : status;
+}
+
+static int visit_version(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
+{
+    struct sr_version live;
+    int result = check_version(sweep, event);
+    if (result == SR_OK) {
+        return SR_OK;
+    }
+
+    sweep->must_compact |= result == SR_KEY || !event->version.encrypted;
+    int status = sr_view_get_any(event->view, event->key, INT64_MAX, &live, err);
+    if (status == SR_OK && live.mod_revision == event->version.mod_revision) {
+        sr_buf_append_u16(&sweep->to_delete, (uint16_t)event->key.size);
+        sr_buf_append(&sweep->to_delete, event->key.data, event->key.size);
+        sr_audit_keys_add(result == SR_KEY ? &sweep->keyless : &sweep->erased, SR_AUDIT_DELETE,
+                          event->key, (struct sr_bytes){0});
+        sweep->staged->keyless += result == SR_KEY;
+        sweep->staged->erased += result != SR_KEY;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* SR_AGAIN: there is more. */
+static int read_batch(struct sweep *sweep, struct sr_err *err)
+{
+    const atomic_bool *stopping = sweep->staged->options.stopping;
+    struct sr_work work = {.left = BATCH_EVENTS};
+    struct sr_view *view = NULL;
+    struct sr_events events;
+    int status = stopping != NULL && atomic_load(stopping)
+                     ? sr_err_set(err, SR_CLOSED, "it was stopped")
+                     : sr_view_open(sweep->store, &view, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_events_open(&events, view, sweep->revision, sweep->sub, NULL);
+    while (status == SR_OK) {
+        status = sr_events_next(&events, &work, err);
+        status = status == SR_OK ? visit_version(sweep, &events, err) : status;
+    }
+    sweep->revision = events.revision;
+    sweep->sub = events.sub;
+    sr_events_close(&events);
+    sr_view_close(view);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+static int audit_deletion(struct sweep *sweep, const char *cause, struct sr_buf *keys,
+                          struct sr_err *err)
+{
+    int status = sr_audit_record_deletion(sweep->store, &sweep->staged->options.origin, cause,
+                                          (struct sr_bytes){keys->data, keys->size}, err);
+    sr_buf_clear(keys);
+    return status;
+}
+
+static int delete_pending(struct sweep *sweep, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(sweep->to_delete.data, sweep->to_delete.size);
+    struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    struct sr_reply ignored = {0};
+    int status = SR_OK;
+    change.view->shows_hidden = true; /* a subject may be in its second erasure */
+    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+        request.key.len = sr_read_u16(&reader);
+        request.key.data = sweep->to_delete.data + reader.offset;
+        (void)sr_read_bytes(&reader, request.key.len);
+        status = sr_change_delete_range(&change, &request, &ignored, err);
+    }
+    change.view->shows_hidden = false;
+    sr_buf_clear(&sweep->to_delete);
+    status = status == SR_OK ? sr_change_end(&change, err) : status;
+    status = status == SR_OK ? audit_deletion(sweep, "erased", &sweep->erased, err) : status;
+    status = status == SR_OK ? audit_deletion(sweep, "keyless", &sweep->keyless, err) : status;
+    return status == SR_OK ? sr_store_flush_offline(sweep->store, err) : status;
+}
+
+static int sweep_versions(struct sweep *sweep, struct sr_err *err)
+{
+    int status = SR_OK;
+    for (bool more = true; status == SR_OK && more;) {
+        status = read_batch(sweep, err);
+        more = status == SR_AGAIN;
+        status = more ? SR_OK : status;
+        if (status == SR_OK && (!more || sweep->to_delete.size > SR_SNAPSHOT_CHUNK_FILL)) {
+            status = delete_pending(sweep, err);
+        }
+    }
+    if (status == SR_OK && sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the subjects' keys do not open %" PRIu64
+                          " records, which nobody has erased",
+                          sweep->staged->keyless);
+    }
+    if (status == SR_OK && sweep->must_compact) {
+        sweep->store->apply.compact_revision = sweep->store->apply.revision;
+        status = sr_store_flush_offline(sweep->store, err);
+    }
+    return status;
+}
+
+/* The old cluster's epoch key must tell nothing about the subjects that come now. */
+static int begin_epoch(struct sweep *sweep, struct sr_err *err)
+{
+    Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
+    Strongroom__ErasureChange command = {
+        .change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE, .configure = &configure};
+    struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
+    struct sr_reply ignored = {0};
+    enum sr_api_error error = SR_API_NONE;
+    uint8_t random[SR_KEY_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    configure.random = (ProtobufCBinaryData){sizeof(random), random};
+    int status = sr_erasure_apply(&change, &command, 0, &ignored, &error, err);
+    sr_secret_wipe(random, sizeof(random));
+    if (status == SR_OK && error != SR_API_NONE) {
+        status = sr_err_set(err, SR_CORRUPT, "%s", sr_api_error_text(error));
+    }
+    return status == SR_OK ? sr_store_flush_offline(sweep->store, err) : status;
+}
+
+int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
+{
+    struct sr_store *store = staged->writer->store;
+    struct sweep sweep = {.staged = staged, .store = store};
+    int status = import_keys(&sweep, staged->options.subject_keys, err);
+    if (status != SR_OK ||
+        (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted)) {
+        return status;
+    }
+    status = sr_pin_begin(store, &staged->pin, err);
+    staged->pinned = status == SR_OK;
+    if (status == SR_OK) { /* its entry precedes those of the deletions */
+        status = sr_audit_record_origin(store, &staged->options.origin, err);
+    }
+    if (status == SR_OK) {
+        status = sweep_versions(&sweep, err);
+    }
+    if (status == SR_OK && store->system_records[SR_SYSTEM_ERASURE] != NULL) {
+        status = begin_epoch(&sweep, err);
+    }
+    sr_buf_wipe(&sweep.plain);
+    sr_buf_wipe(&sweep.to_delete);
+    sr_buf_wipe(&sweep.erased);
+    sr_buf_wipe(&sweep.keyless);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_pin_end(store, &staged->pin);
+    staged->pinned = false;
+    return sr_snapshot_writer_reopen(staged->writer, err); /* reads the keys back */
+}

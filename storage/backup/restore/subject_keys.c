@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The name and the bytes of the object with the subjects' keys. It has a random key of its own,
+ * which is wrapped as that of an archive, and bound to its name.
+ */
+#include "storage/backup/restore/subject_keys.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/secret.h"
+#include "proto/message.h"
+#include "storage/backup/signers.h"
+#include "storage/encryption/aead.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/signed.h"
+
+#define LABEL  "strongroom subject keys 1"
+#define FOLDER "subjects"
+
+const char SR_OBJECT_ANY_SIGNER[] = "";
+
+void sr_subject_keys_name(struct sr_subject_keys_name *name)
+{
+    (void)snprintf(name->text, sizeof(name->text),
+                   FOLDER "/%016" PRIx64 "/%016" PRIx64 "-%08" PRIx32 "-%016" PRIx64 "-%08" PRIx32
+                          "-%016" PRIx64 ".srk",
+                   name->lineage, name->cluster_id, name->point.epoch, name->index,
+                   name->point.rows, name->key_tag);
+}
+
+/* The number behind the next character. */
+static uint64_t parse_number(const char **at)
+{
+    char *end = NULL;
+    uint64_t number = strtoull(*at + (**at != 0), &end, 16);
+    *at = end;
+    return number;
+}
+
+bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
+{
+    const char *at = text + strnlen(text, strlen(FOLDER));
+    ret->lineage = parse_number(&at);
+    ret->cluster_id = parse_number(&at);
+    ret->point.epoch = (uint32_t)parse_number(&at);
+    ret->index = parse_number(&at);
+    ret->point.rows = (uint32_t)parse_number(&at);
+    ret->key_tag = parse_number(&at);
+    sr_subject_keys_name(ret);
+    return strcmp(ret->text, text) == 0;
+}
+
+/* ---- Packing ---- */
+
+/* A restored cluster completes open erasures with its own members and targets. */
+static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState erasure_state,
+                      struct sr_subjects *table, struct sr_buf *out, struct sr_err *err)
+{
+    erasure_state.n_members = erasure_state.n_targets = 0;
+    size_t size = strongroom__erasure_state__get_packed_size(&erasure_state);
+    sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
+                            SR_ARCHIVE_WRAPPED_BYTES_MAX);
+    sr_buf_append_u32(out, (uint32_t)size);
+    (void)strongroom__erasure_state__pack(&erasure_state, sr_buf_extend(out, size));
+    int status = SR_OK;
+    for (uint32_t first = 0; status == SR_OK && first <= point.rows;
+         first += SR_SUBJECT_CHUNK_ROWS) {
+        status = sr_subjects_pack(table, point, first, out, err);
+    }
+    return status;
+}
+
+static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *keyring,
+                             struct sr_buf *file, struct sr_buf *ret_wrapped, struct sr_err *err)
+{
+    struct sr_archive_keys keys = sr_archive_keys_of(keyring);
+    uint8_t key[SR_KEY_BYTES];
+    size_t size = file->size;
+    sr_random_bytes(key, sizeof(key));
+    struct sr_aead *aead = sr_aead_new(key);
+    int status = keys.wrap(keys.arg, key, sr_bytes_of(name), ret_wrapped, err);
+    sr_secret_wipe(key, sizeof(key));
+    (void)sr_buf_extend(file, SR_AEAD_TAG_BYTES);
+    if (status == SR_OK) {
+        status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size,
+                                 file->data, err);
+    }
+    sr_aead_free(aead);
+    return status;
+}
+
+static int sign(const char *name, const struct sr_buf *wrapped,
+                const struct sr_backup_secret *secret, const Strongroom__BackupCatalog *catalog,
+                struct sr_buf *file, struct sr_err *err)
+{
+    struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
+    Strongroom__SubjectKeys body = STRONGROOM__SUBJECT_KEYS__INIT;
+    uint8_t digest[SR_SHA256_BYTES];
+    char object[SR_TARGET_NAME_MAX];
+    struct sr_buf payload = {0};
+    size_t ciphertext_size = file->size;
+    int status = sr_sha256((struct sr_bytes){file->data, file->size}, digest, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    signers.manifest.kind = SR_ARCHIVE_FULL;
+    sr_signers_fill(&signers, catalog, secret->public_key);
+    (void)snprintf(object, sizeof(object), "%s", name);
+    body.object = object;
+    body.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
+    body.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
+    body.retired_keys = signers.manifest.retired_keys;
+    body.n_retired_keys = signers.manifest.n_retired_keys;
+    (void)strongroom__subject_keys__pack(
+        &body, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&body)));
+    status = sr_signed_pack(LABEL, secret->signing_seed,
+                            (struct sr_bytes){payload.data, payload.size}, file, err);
+    sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
+    sr_buf_close(&payload);
+    return status;
+}
+
+int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring,
+                      const Strongroom__BackupCatalog *catalog, struct sr_buf *file,
+                      struct sr_err *err)
+{
+    struct sr_buf wrapped = {0};
+    int status = encrypt_plaintext(name, keyring, file, &wrapped, err);
+    if (status == SR_OK) {
+        status = sign(name, &wrapped, keyring->secret, catalog, file, err);
+    }
+    sr_buf_close(&wrapped);
+    return status;
+}
+
+int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
+                         const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
+                         const struct sr_archive_keyring *keyring,
+                         const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
+                         struct sr_err *err)
+{
+    int status = pack_plain(name->point, *erasure_state, table, ret_file, err);
+    return status == SR_OK ? sr_object_encrypt(name->text, keyring, catalog, ret_file, err)
+                           : status;
+}
+
+/* ---- Opening ---- */
+
+static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
+                       const char *fingerprint)
+{
+    Strongroom__Manifest chain = {.retired_keys = body->retired_keys,
+                                  .n_retired_keys = body->n_retired_keys};
+    struct sr_manifest signers = {.body = &chain};
+    const uint8_t *known = NULL;
+    memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
+    for (size_t i = 0; i < body->n_retired_keys; i++) {
+        const Strongroom__RetiredKey *previous = body->retired_keys[i];
+        if (i == SR_BACKUP_RETIRED_KEYS_MAX || previous->public_key.len != SR_SIGNING_BYTES ||
+            previous->signature.len != SR_SIGNATURE_BYTES) {
+            return false;
+        }
+        known = sr_fingerprint_matches(fingerprint, previous->public_key.data)
+                    ? previous->public_key.data
+                    : known;
+    }
+    return sr_fingerprint_matches(fingerprint, signer) ||
+           (known != NULL && sr_signers_include(&signers, known));
+}
+
+static int check_body(const Strongroom__SubjectKeys *body, const char *name,
+                      const struct sr_buf *ciphertext, struct sr_err *err)
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    if (strcmp(body->object, name) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "swapped: it was signed under another name");
+    }
+    int status = sr_sha256((struct sr_bytes){ciphertext->data, ciphertext->size}, digest, err);
+    if (status == SR_OK && (body->sha256.len != sizeof(digest) ||
+                            memcmp(digest, body->sha256.data, sizeof(digest)) != 0)) {
+        return sr_err_set(err, SR_CORRUPT, "edited: its bytes are not those that were signed");
+    }
+    return status;
+}
+
+static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
+                   const struct sr_archive_keyring *keyring, struct sr_buf *file,
+                   struct sr_err *err)
+{
+    struct sr_archive_keys keys = sr_archive_keys_of(keyring);
+    uint8_t key[SR_KEY_BYTES];
+    if (keyring->secret != NULL &&
+        memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
+        return sr_err_set(err, SR_AGAIN, "the archive secret has changed meanwhile");
+    }
+    int status = keys.unwrap(keys.arg, (struct sr_bytes){body->wrapped.data, body->wrapped.len},
+                             sr_bytes_of(body->object), key, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_aead *aead = sr_aead_new(key);
+    sr_secret_wipe(key, sizeof(key));
+    file->size -= SR_AEAD_TAG_BYTES;
+    status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,
+                             file->data, err);
+    sr_aead_free(aead);
+    return status;
+}
+
+int sr_subject_keys_open(const char *name, const char *fingerprint,
+                         const struct sr_archive_keyring *keyring, struct sr_buf *file,
+                         struct sr_err *err)
+{
+    size_t size = file->size < 4 ? 0 : sr_get_u32(file->data + file->size - 4);
+    if (size > SR_SIGNED_BYTES_MAX || file->size < SR_AEAD_TAG_BYTES + size + 4) {
+        return sr_err_set(err, SR_CORRUPT, "truncated: it has no signed end");
+    }
+    file->size -= size + 4;
+    uint8_t signer[SR_SIGNING_BYTES];
+    uint8_t *payload = NULL;
+    int status = sr_signed_open(LABEL, (struct sr_bytes){file->data + file->size, size}, &payload,
+                                &size, signer, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_SIGNED_BYTES_MAX);
+    const Strongroom__SubjectKeys *body = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
+        &strongroom__subject_keys__descriptor, &arena, payload, size, NULL);
+    status =
+        body != NULL &&
+                (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(body, signer, fingerprint))
+            ? check_body(body, name, file, err)
+            : sr_err_set(err, SR_CORRUPT, "foreign: another key has signed it, or a newer version");
+    if (status == SR_OK && keyring != NULL) {
+        status = decrypt(body, signer, keyring, file, err);
+    }
+    sr_arena_close(&arena);
+    sr_free(payload);
+    return status;
+}

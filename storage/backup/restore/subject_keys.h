@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The subjects' keys at a target: one small object beside backups that nobody can change. It serves
+ * all backups up to its epoch. It is never locked, and never overwritten by another: a newer one
+ * has a name that sorts later, so a late writer cannot put an older one in its place.
+ *
+ *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-ROWS-SEALING.srk      hexadecimal
+ *
+ *   sealed: size u32 and ErasureState, the table (storage/erasure/subject_table.h)
+ *   signed: SubjectKeys (proto/archive.proto)
+ *   size of the signed part u32
+ *
+ * The wrapped key comes last, so that what a broken upload leaves is noise. These functions block.
+ */
+#ifndef SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_H
+#define SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_H
+
+#include "proto/backup.pb-c.h"
+#include "storage/backup/restore/plan.h"
+#include "storage/state/erasure/erasure.h"
+
+struct sr_subject_keys_name {
+    uint64_t lineage;
+    uint64_t cluster_id;
+    struct sr_subjects_point point;
+    uint64_t index;   /* of the log, at that point */
+    uint64_t key_tag; /* its upper half stands for the recovery keys, the rest for the cluster's */
+    char text[SR_TARGET_NAME_MAX];
+};
+
+/* Set the text of @name from its numbers. */
+void sr_subject_keys_name(struct sr_subject_keys_name *name);
+/* The other way. False: @text is no such name. */
+bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret);
+
+struct sr_subject_keys_list {
+    struct sr_subject_keys_name *names; /* in order; release them with sr_free */
+    size_t count;
+};
+
+/* Replace @list by the objects of all clusters of @lineage. SR_LIMIT, or what the target says. */
+int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
+                         struct sr_subject_keys_list *list, struct sr_err *err);
+/* The same with sr_target_list_versions. */
+int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
+                                  struct sr_subject_keys_list *list, struct sr_err *err);
+
+/* Encrypt and sign @file in place, as the object @name. Segments of the audit log (audit_segment.h)
+ * share this format. SR_CRYPTO. */
+int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring,
+                      const Strongroom__BackupCatalog *catalog, struct sr_buf *file,
+                      struct sr_err *err);
+/* In place of a fingerprint, for a caller that authenticates the content by a trusted hash. */
+extern const char SR_OBJECT_ANY_SIGNER[];
+
+/* Make the object @name of @erasure_state and @table, for the keys of @keyring, in the empty
+ * @ret_file, which the caller wipes. @catalog says who signed before. SR_REJECTED: as
+ * sr_subjects_pack. SR_CRYPTO.
+ */
+int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
+                         const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
+                         const struct sr_archive_keyring *keyring,
+                         const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
+                         struct sr_err *err);
+/* Check that @file is the object @name, signed by the key with @fingerprint or by one that has
+ * followed it. With @keyring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive
+ * secret of @keyring has been replaced. */
+int sr_subject_keys_open(const char *name, const char *fingerprint,
+                         const struct sr_archive_keyring *keyring, struct sr_buf *file,
+                         struct sr_err *err);
+/* Download it into @ret, which the caller wipes, and do the same. */
+int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
+                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
+                        struct sr_err *err);
+
+/* ---- For a restore ---- */
+
+/* Where the keys come from. NULL: as for the backups. All is borrowed. */
+struct sr_subject_source {
+    struct sr_target *target;
+    const struct sr_recovery_private *key;
+    const char *signed_by; /* a cluster that was made from the one of the backups */
+    bool may_be_stale;     /* older keys are better than none */
+    bool drops_keyless;    /* leave out records whose keys are lost, and go on */
+};
+
+/* Raise @needed, zeros at first, to the object that a manifest has @named, if that is newer. */
+void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
+/* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of
+ * the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_subject_keys_get. */
+int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
+                          const struct sr_subject_keys_name *needed, const char *fingerprint,
+                          struct sr_archive_keyring keyring, struct sr_buf *ret,
+                          struct sr_err *err);
+/* The same for all manifests that @plan has seen. @ret stays empty if it goes without keys. */
+int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
+                        struct sr_target *target, struct sr_archive_keyring keyring,
+                        struct sr_buf *ret, struct sr_err *err);
+
+#endif

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds the subjects' keys at a target. Each manifest names the object that was there when it was
+ * signed. An object of an earlier epoch than any of them is refused: it would bring somebody back.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "storage/backup/restore/subject_keys.h"
+#include "storage/encryption/signed.h"
+
+#define OBJECTS_MAX      65536
+#define OBJECT_BYTES_MAX ((size_t)SR_SUBJECTS_MAX * SR_SUBJECT_ROW_BYTES + SR_SIGNED_BYTES_MAX)
+/* A cluster that runs may replace the object after it was listed. */
+#define LISTINGS_MAX 4
+
+static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct sr_subject_keys_list *list = arg;
+    if (list->count == OBJECTS_MAX) {
+        return sr_err_set(err, SR_LIMIT, "more than %d objects", OBJECTS_MAX);
+    }
+    list->names = sr_realloc(list->names, (list->count + 1) * sizeof(*list->names));
+    list->count += sr_subject_keys_parse(object->name, &list->names[list->count]);
+    return SR_OK;
+}
+
+static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
+                                         void *, struct sr_err *),
+                     struct sr_target *target, uint64_t lineage, struct sr_subject_keys_list *list,
+                     struct sr_err *err)
+{
+    char prefix[32];
+    (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
+    list->count = 0;
+    return list_objects(target, prefix, add_name, list, err);
+}
+
+int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
+                         struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(sr_target_list, target, lineage, list, err);
+}
+
+int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
+                                  struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(sr_target_list_versions, target, lineage, list, err);
+}
+
+int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
+                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
+                        struct sr_err *err)
+{
+    sr_buf_wipe(ret);
+    int status = sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    ret->capacity = ret->size;
+    status = sr_subject_keys_open(name, fingerprint, keyring, ret, err);
+    if (status != SR_OK) {
+        sr_buf_wipe(ret);
+        (void)sr_err_prefix(err, "%s", name);
+    }
+    return status;
+}
+
+void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named)
+{
+    struct sr_subject_keys_name name;
+    if (sr_subject_keys_parse(named, &name) && name.point.epoch > needed->point.epoch) {
+        *needed = name;
+    }
+}
+
+int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
+                          const struct sr_subject_keys_name *needed, const char *fingerprint,
+                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
+{
+    struct sr_subject_keys_list list = {0};
+    int status = SR_NOT_FOUND;
+    target = source->target != NULL ? source->target : target;
+    fingerprint = source->signed_by != NULL ? source->signed_by : fingerprint;
+    keyring.recovery_private = source->key != NULL ? source->key : keyring.recovery_private;
+    bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
+    for (int listing = 0; status == SR_NOT_FOUND && listing < LISTINGS_MAX; listing++) {
+        status = sr_subject_keys_list(target, needed->lineage, &list, err);
+        if (status != SR_OK) {
+            break;
+        }
+        status = sr_err_set(err, SR_NOT_FOUND, "%s has neither %s nor a newer one",
+                            sr_target_title(target), needed->text);
+        uint32_t min_epoch = source->may_be_stale ? 1 : needed->point.epoch;
+        for (size_t i = list.count;
+             i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_KEY); i--) {
+            const struct sr_subject_keys_name *name = &list.names[i - 1];
+            struct sr_err cause = {0};
+            if (name->point.epoch < min_epoch ||
+                (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
+                continue;
+            }
+            int got = sr_subject_keys_get(target, name->text, fingerprint,
+                                          has_key ? &keyring : NULL, ret, &cause);
+            /* A whole one for other recovery keys is not lost, and none of an earlier epoch
+             * replaces it. */
+            min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;
+            if (got == SR_OK || status != SR_KEY) {
+                status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
+            }
+        }
+    }
+    sr_free(list.names);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "the subjects' keys");
+}
+
+int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
+                        struct sr_target *target, struct sr_archive_keyring keyring,
+                        struct sr_buf *ret, struct sr_err *err)
+{
+    struct sr_subject_keys_name needed = {0};
+    sr_subject_keys_require(&needed, plan->newest_keys);
+    for (size_t i = 0; i < plan->full_count; i++) {
+        sr_subject_keys_require(&needed, plan->full[i]->body->subject_keys);
+    }
+    for (size_t i = 0; i < plan->incremental_count; i++) {
+        sr_subject_keys_require(&needed, plan->incrementals[i]->body->subject_keys);
+    }
+    if (needed.point.epoch == 0) {
+        return SR_OK;
+    }
+    int status =
+        sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, keyring, ret, err);
+    return source->drops_keyless && (status == SR_NOT_FOUND || status == SR_CORRUPT) ? SR_OK
+                                                                                     : status;
+}

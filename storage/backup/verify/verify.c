@@ -1,0 +1,327 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks all manifests and archives of a cluster at a target. It uses the parts of the restore
+ * plan to list, open and trust manifests, and reads the archives on several threads.
+ *
+ *   full backups:         all manifests ──► chain ──► each archive
+ *   incremental backups:  newest slice ──► chain ──► each archive ──► the next older slice ...
+ */
+#include "storage/backup/verify/verify.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/backup/restore/plan_internal.h"
+#include "storage/backup/verify/verify_archive.h"
+
+#define BATCH_SIZE ((size_t)4096)
+
+struct verifier {
+    const struct sr_verify *verify;
+    struct sr_verified *verified;
+    struct sr_planner planner;
+    struct sr_restore_options options;
+    struct sr_subject_keys_name needed;
+    struct sr_manifest **list; /* that are being checked */
+    size_t count;              /* that are opened */
+    int64_t max_revision;      /* the highest revision of all manifests */
+    bool has_unknown_signers;  /* and a note says so */
+    pthread_mutex_t lock;      /* counters, and each, while archives are read */
+};
+
+static void record_fault(struct verifier *verifier, const char *text)
+{
+    verifier->verified->faults++;
+    sr_plan_warn(verifier->planner.plan, "%s", text);
+}
+
+/* ---- Archives ---- */
+
+static bool is_fault(int status)
+{
+    return status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
+           status == SR_FORMAT || status == SR_KEY; /* it does not have the keys that its manifest
+                                                     * names */
+}
+
+/* Whether it was pruned since its manifest was read. */
+static bool was_pruned(struct sr_target *target, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    struct sr_target_object object;
+    struct sr_err ignored = {0};
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_name(body->cluster_id, (enum sr_archive_kind)body->kind, body->sequence,
+                   body->until_revision, SR_OBJECT_MANIFEST, name);
+    return sr_target_head(target, name, &object, &ignored) == SR_NOT_FOUND;
+}
+
+static void count(struct verifier *verifier, const struct sr_manifest *manifest, bool decrypted,
+                  const char *fault)
+{
+    struct sr_verified *verified = verifier->verified;
+    const Strongroom__Manifest *body = manifest->body;
+    pthread_mutex_lock(&verifier->lock);
+    if (fault != NULL) {
+        verified->faults++;
+    } else {
+        verified->full_backups += body->kind == SR_ARCHIVE_FULL ? 1 : 0;
+        verified->incrementals += body->kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
+        verified->bytes += body->size;
+        verified->versions += decrypted ? body->versions : 0;
+        verified->undecryptable += decrypted || verifier->verify->key == NULL ? 0 : 1;
+    }
+    if (verifier->verify->each != NULL) {
+        verifier->verify->each(verifier->verify->arg, manifest, fault);
+    }
+    pthread_mutex_unlock(&verifier->lock);
+}
+
+/* Check one archive, on any thread. A fault is counted, and the others are still checked. */
+static int check_archive(void *arg, struct sr_target *target, size_t index, struct sr_err *err)
+{
+    struct verifier *verifier = arg;
+    const struct sr_verify *verify = verifier->verify;
+    const struct sr_manifest *manifest = verifier->list[index];
+    const struct sr_recovery_private *key = verify->key;
+    struct sr_err local = {0};
+    if (key != NULL && !sr_plan_can_decrypt(manifest, &key->public_half)) {
+        key = NULL;
+    }
+    int status = sr_verify_archive(target, manifest, key, verify->stopping, &local);
+    if (status == SR_NOT_FOUND && was_pruned(target, manifest)) {
+        return SR_OK;
+    }
+    if (status != SR_OK && !is_fault(status)) {
+        return sr_err_set(err, status, "%s: %s", manifest->body->object, local.text);
+    }
+    count(verifier, manifest, key != NULL, status == SR_OK ? NULL : local.text);
+    return SR_OK;
+}
+
+static int check_archives(struct verifier *verifier, size_t number, struct sr_err *err)
+{
+    const struct sr_parallel parallel = {.targets = verifier->verify->targets,
+                                         .stopping = verifier->verify->stopping,
+                                         .call = check_archive,
+                                         .arg = verifier};
+    return sr_parallel_run(&parallel, number, NULL, err);
+}
+
+/* ---- Manifests ---- */
+
+static bool add_manifest(struct sr_planner *planner, struct sr_manifest *manifest)
+{
+    struct verifier *verifier =
+        (struct verifier *)(void *)((char *)planner - offsetof(struct verifier, planner));
+    verifier->list[verifier->count++] = manifest;
+    return true;
+}
+
+/* The first manifests decide who the signer is. Manifests by others are a fault, unless the caller
+ * asked for a signer. */
+static void check_signers(struct verifier *verifier, struct sr_manifest *const *list, size_t number)
+{
+    struct sr_planner *planner = &verifier->planner;
+    struct sr_err *err = &planner->unknown_signer;
+    if (planner->keys.size == 0) {
+        (void)sr_plan_choose_signer(planner, list, number, err);
+    }
+    for (size_t i = 0; verifier->options.signed_by == NULL && err->status == SR_OK && i < number;
+         i++) {
+        if (sr_plan_signer(planner, list[i]) == SR_PLAN_SIGNER_UNKNOWN) {
+            (void)sr_plan_reject_unknown_signer(planner, list[i], err);
+        }
+    }
+    if (err->status != SR_OK && !verifier->has_unknown_signers) {
+        verifier->has_unknown_signers = true;
+        record_fault(verifier, err->text);
+    }
+}
+
+/* Open the @number manifests of @parts, and append the trusted ones to the list. */
+static int open_manifests(struct verifier *verifier, const struct sr_object_parts *parts,
+                          size_t number, struct sr_err *err)
+{
+    size_t before = verifier->count;
+    int status = sr_plan_open_each(&verifier->planner, parts, number, add_manifest, err);
+    struct sr_manifest **fresh = verifier->list + before;
+    check_signers(verifier, fresh, verifier->count - before);
+    verifier->count =
+        before + sr_plan_filter_trusted(&verifier->planner, fresh, verifier->count - before);
+    for (size_t i = before; i < verifier->count; i++) {
+        sr_subject_keys_require(&verifier->needed, verifier->list[i]->body->subject_keys);
+        int64_t max_revision = verifier->list[i]->body->until_revision;
+        verifier->max_revision =
+            max_revision > verifier->max_revision ? max_revision : verifier->max_revision;
+    }
+    return status;
+}
+
+static void close_manifests(struct verifier *verifier, size_t from)
+{
+    while (verifier->count > from) {
+        sr_manifest_free(verifier->list[--verifier->count]);
+    }
+}
+
+/* Check that the manifests form chains. @is_oldest: there are no older ones, so missing ones are
+ * noted. */
+static void check_chains(struct verifier *verifier, bool is_oldest)
+{
+    struct sr_manifest_chain found = {0};
+    struct sr_err err = {0};
+    int status = sr_plan_check_chains(verifier->list, verifier->count, &found, &err);
+    if (status != SR_OK) {
+        record_fault(verifier, err.text);
+        return;
+    }
+    if (is_oldest && verifier->planner.unreadable.status == SR_OK) {
+        sr_plan_warn_missing(verifier->planner.plan,
+                             (enum sr_archive_kind)verifier->list[0]->body->kind, &found);
+    }
+}
+
+/* ---- All of it ---- */
+
+static int verify_full_backups(struct verifier *verifier, struct sr_err *err)
+{
+    struct sr_planner *planner = &verifier->planner;
+    verifier->list = sr_calloc(planner->full_count + 1, sizeof(struct sr_manifest *));
+    int status = open_manifests(verifier, planner->full, planner->full_count, err);
+    if (status == SR_OK && verifier->count > 0) {
+        check_chains(verifier, true);
+        status = check_archives(verifier, verifier->count, err);
+    }
+    close_manifests(verifier, 0);
+    sr_free(verifier->list);
+    verifier->list = NULL;
+    return status;
+}
+
+/* Keep the oldest manifest for the next slice, because it names the one before it. Its archive has
+ * been checked. */
+static void keep_oldest(struct verifier *verifier)
+{
+    size_t oldest = 0;
+    for (size_t i = 1; i < verifier->count; i++) {
+        if (verifier->list[i]->body->sequence < verifier->list[oldest]->body->sequence) {
+            oldest = i;
+        }
+    }
+    struct sr_manifest *kept = verifier->list[oldest];
+    verifier->list[oldest] = verifier->list[0];
+    verifier->list[0] = kept;
+    close_manifests(verifier, 1);
+}
+
+/* Move @kept to the end and do not count it, because its archive has been checked. */
+static void exclude_checked(struct verifier *verifier, const struct sr_manifest *kept,
+                            size_t *number)
+{
+    for (size_t i = 0; kept != NULL && i < *number; i++) {
+        if (verifier->list[i] == kept) {
+            struct sr_manifest *last = verifier->list[--*number];
+            verifier->list[*number] = verifier->list[i];
+            verifier->list[i] = last;
+            return;
+        }
+    }
+}
+
+static int verify_incrementals(struct verifier *verifier, struct sr_err *err)
+{
+    struct sr_planner *planner = &verifier->planner;
+    size_t batch_max =
+        verifier->verify->batch_size == 0 ? BATCH_SIZE : verifier->verify->batch_size;
+    size_t left = planner->incremental_count;
+    int status = SR_OK;
+    verifier->list = sr_calloc(batch_max + 1, sizeof(struct sr_manifest *));
+    while (status == SR_OK && left > 0) {
+        const struct sr_manifest *kept = verifier->count > 0 ? verifier->list[0] : NULL;
+        size_t batch = left < batch_max ? left : batch_max;
+        left -= batch;
+        status = open_manifests(verifier, planner->incrementals + left, batch, err);
+        if (status == SR_OK && verifier->count > 0) {
+            size_t fresh = verifier->count;
+            check_chains(verifier, left == 0);
+            exclude_checked(verifier, kept, &fresh);
+            status = check_archives(verifier, fresh, err);
+            keep_oldest(verifier);
+        }
+    }
+    close_manifests(verifier, 0);
+    sr_free(verifier->list);
+    verifier->list = NULL;
+    return status;
+}
+
+static void check_age(struct verifier *verifier)
+{
+    char text[SR_ERR_TEXT_MAX];
+    int64_t known = verifier->verify->options.revision_min;
+    if (verifier->max_revision < known) {
+        (void)snprintf(text, sizeof(text),
+                       "stale: all that is there ends at revision %lld, and %lld is known to have "
+                       "been shipped",
+                       (long long)verifier->max_revision, (long long)known);
+        record_fault(verifier, text);
+    }
+}
+
+static int verify_subject_keys(struct verifier *verifier, struct sr_err *err)
+{
+    const struct sr_verify *verify = verifier->verify;
+    struct sr_buf keys = {0};
+    int status = sr_subject_keys_fetch(&verify->subjects, verify->targets.list[0],
+                                       &verifier->needed, verifier->planner.plan->fingerprint,
+                                       (struct sr_archive_keyring){.recovery_private = verify->key},
+                                       &keys, err);
+    sr_buf_wipe(&keys);
+    if (is_fault(status)) {
+        record_fault(verifier, err->text);
+        return SR_OK;
+    }
+    return status;
+}
+
+int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struct sr_err *err)
+{
+    struct verifier verifier = {.verify = verify,
+                                .verified = ret,
+                                .options = {.cluster_id = verify->options.cluster_id,
+                                            .signed_by = verify->options.signed_by,
+                                            .target = verify->options.target,
+                                            .salvage = true},
+                                .lock = PTHREAD_MUTEX_INITIALIZER};
+    *ret = (struct sr_verified){.plan = sr_zalloc(sizeof(struct sr_plan))};
+    verifier.planner = (struct sr_planner){.targets = verify->targets,
+                                           .target = verify->targets.list[0],
+                                           .options = &verifier.options,
+                                           .plan = ret->plan};
+    int status = sr_plan_list(&verifier.planner, err);
+    if (status == SR_OK) {
+        status = verify_full_backups(&verifier, err);
+    }
+    if (status == SR_OK) {
+        status = verify_incrementals(&verifier, err);
+    }
+    if (status == SR_OK && verifier.needed.point.epoch > 0) {
+        status = verify_subject_keys(&verifier, err);
+    }
+    if (status == SR_OK) {
+        check_age(&verifier);
+    }
+    ret->faults += ret->plan->rejected + ret->plan->unreadable;
+    if (ret->full_backups + ret->incrementals == 0) { /* other clusters may use the target too, but
+                                                       * this one must be there */
+        ret->faults += ret->plan->foreign;
+    }
+    sr_buf_close(&verifier.planner.listed);
+    sr_plan_signer_close(&verifier.planner);
+    pthread_mutex_destroy(&verifier.lock);
+    return status;
+}

@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The archive secret, and the wrapping of archive keys. An archive key is wrapped once for each key
+ * that may open the archive. The results are stored one after the other:
+ *
+ *   kind u8, key id 8, then
+ *   'K' archive KEK   salt 32, box 48       key = HKDF(KEK, salt, label || digest)
+ *   'R' recovery key  public key 32, box 48 key = HKDF(X25519(ephemeral, recovery key),
+ *                                                      ephemeral || recovery public key,
+ *                                                      label || digest)
+ *
+ * digest is the SHA-256 of the archive's context. It makes a wrapped key open only its own archive.
+ * box is the archive key under AES-256-GCM, with the nonce (10, 0) of storage/encryption/aead.h. It
+ * also authenticates the head of the entry. Each key above seals one box only, so a fixed nonce is
+ * safe.
+ */
+#include "storage/encryption/archive_key.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/encryption/aead.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/hkdf.h"
+
+#define WRAPPING_KEY_LABEL    "strongroom archive key 1"
+#define RECOVERY_LABEL        "strongroom recovery 1"
+#define WRAPPING_KEY_ID_LABEL "strongroom archive kek id"
+
+enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
+
+#define HEAD_BYTES        (1 + SR_KEY_ID_BYTES)
+#define SALT_BYTES        32 /* or the ephemeral public key */
+#define WRAPPED_KEY_BYTES (SR_KEY_BYTES + SR_AEAD_TAG_BYTES)
+#define ENTRY_BYTES       (HEAD_BYTES + SALT_BYTES + WRAPPED_KEY_BYTES)
+
+/* ---- The archive secret ---- */
+
+int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
+                            struct sr_backup_secret **ret, struct sr_err *err)
+{
+    struct sr_backup_secret *secret = sr_secret_alloc(sizeof(*secret));
+    uint8_t id[SR_KEY_BYTES];
+    memcpy(secret->signing_seed, packed, SR_SIGNING_BYTES);
+    memcpy(secret->wrapping_key, packed + SR_SIGNING_BYTES, SR_KEY_BYTES);
+    int status = sr_ed25519_public(secret->signing_seed, secret->public_key, err);
+    if (status == SR_OK) {
+        status = sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
+                         (struct sr_bytes){0}, sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err);
+    }
+    if (status != SR_OK) {
+        sr_backup_secret_free(secret);
+        return sr_err_prefix(err, "archive secret");
+    }
+    memcpy(secret->wrapping_key_id, id, SR_KEY_ID_BYTES);
+    *ret = secret;
+    return SR_OK;
+}
+
+int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err)
+{
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    sr_random_bytes(packed, sizeof(packed));
+    int status = sr_backup_secret_unpack(packed, ret, err);
+    sr_secret_wipe(packed, sizeof(packed));
+    return status;
+}
+
+void sr_backup_secret_pack(const struct sr_backup_secret *secret,
+                           uint8_t out[SR_BACKUP_SECRET_BYTES])
+{
+    memcpy(out, secret->signing_seed, SR_SIGNING_BYTES);
+    memcpy(out + SR_SIGNING_BYTES, secret->wrapping_key, SR_KEY_BYTES);
+}
+
+void sr_backup_secret_free(struct sr_backup_secret *secret)
+{
+    sr_secret_free(secret, sizeof(*secret));
+}
+
+/* ---- Wrapping ---- */
+
+/* label || SHA-256(context) */
+struct info {
+    uint8_t bytes[64];
+    size_t size;
+};
+
+static int make_info(struct info *info, const char *label, struct sr_bytes context,
+                     struct sr_err *err)
+{
+    size_t size = strlen(label);
+    sr_check(size + SR_SHA256_BYTES <= sizeof(info->bytes));
+    memcpy(info->bytes, label, size);
+    info->size = size + SR_SHA256_BYTES;
+    return sr_sha256(context, info->bytes + size, err);
+}
+
+/* The key that wraps for the cluster. The caller wipes @ret_key, here and in the next two
+ * functions. */
+static int cluster_key(const struct sr_backup_secret *secret, const uint8_t salt[SALT_BYTES],
+                       struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
+{
+    struct info info;
+    int status = make_info(&info, WRAPPING_KEY_LABEL, context, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    return sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
+                   (struct sr_bytes){salt, SALT_BYTES}, (struct sr_bytes){info.bytes, info.size},
+                   ret_key, err);
+}
+
+/* The key that wraps between @own_private and @other. One of the two is ephemeral. */
+static int recovery_key(const uint8_t own_private[SR_KEY_BYTES], const uint8_t other[SR_KEY_BYTES],
+                        const uint8_t ephemeral[SALT_BYTES], const uint8_t recovery[SR_KEY_BYTES],
+                        struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
+{
+    uint8_t shared[SR_CURVE_KEY_BYTES];
+    uint8_t both[2 * SR_CURVE_KEY_BYTES];
+    struct info info;
+    int status = make_info(&info, RECOVERY_LABEL, context, err);
+    if (status == SR_OK) {
+        status = sr_x25519(own_private, other, shared, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    memcpy(both, ephemeral, SR_CURVE_KEY_BYTES);
+    memcpy(both + SR_CURVE_KEY_BYTES, recovery, SR_CURVE_KEY_BYTES);
+    status =
+        sr_hkdf((struct sr_bytes){shared, sizeof(shared)}, (struct sr_bytes){both, sizeof(both)},
+                (struct sr_bytes){info.bytes, info.size}, ret_key, err);
+    sr_secret_wipe(shared, sizeof(shared));
+    return status;
+}
+
+static int encrypt_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
+                       const uint8_t archive_key[SR_KEY_BYTES], uint8_t out[WRAPPED_KEY_BYTES],
+                       struct sr_err *err)
+{
+    struct sr_aead *aead = sr_aead_new(key);
+    int status = sr_aead_encrypt(aead, SR_DOMAIN_ARCHIVE_KEY, sr_aead_next_counter(aead), head.data,
+                                 head.size, archive_key, SR_KEY_BYTES, out, err);
+    sr_aead_free(aead);
+    return status;
+}
+
+static int wrap_cluster(const struct sr_backup_secret *secret,
+                        const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
+                        uint8_t entry[ENTRY_BYTES], struct sr_err *err)
+{
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t *salt = entry + HEAD_BYTES;
+    entry[0] = FOR_CLUSTER;
+    memcpy(entry + 1, secret->wrapping_key_id, SR_KEY_ID_BYTES);
+    sr_random_bytes(salt, SALT_BYTES);
+    int status = cluster_key(secret, salt, context, key, err);
+    if (status == SR_OK) {
+        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
+                             salt + SALT_BYTES, err);
+    }
+    sr_secret_wipe(key, sizeof(key));
+    return status;
+}
+
+static int wrap_recovery(const struct sr_recovery_public *recovery,
+                         const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
+                         uint8_t entry[ENTRY_BYTES], struct sr_err *err)
+{
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t own[SR_CURVE_KEY_BYTES];
+    uint8_t *ephemeral = entry + HEAD_BYTES;
+    entry[0] = FOR_RECOVERY;
+    memcpy(entry + 1, recovery->id, SR_KEY_ID_BYTES);
+    sr_random_bytes(own, sizeof(own));
+    int status = sr_x25519_public(own, ephemeral, err);
+    if (status == SR_OK) {
+        status =
+            recovery_key(own, recovery->x25519, ephemeral, recovery->x25519, context, key, err);
+    }
+    sr_secret_wipe(own, sizeof(own));
+    if (status == SR_OK) {
+        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
+                             ephemeral + SALT_BYTES, err);
+        sr_secret_wipe(key, sizeof(key));
+    }
+    return status;
+}
+
+static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
+                struct sr_buf *wrapped, struct sr_err *err)
+{
+    const struct sr_archive_keyring *keyring = arg;
+    size_t before = wrapped->size;
+    int status = SR_OK;
+    if (keyring->secret == NULL && keyring->recovery_count == 0) {
+        return sr_err_set(err, SR_INVALID, "there is no key to seal an archive for");
+    }
+    sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
+    if (keyring->secret != NULL) {
+        status = wrap_cluster(keyring->secret, archive_key, context,
+                              sr_buf_extend(wrapped, ENTRY_BYTES), err);
+    }
+    for (size_t i = 0; status == SR_OK && i < keyring->recovery_count; i++) {
+        status = wrap_recovery(&keyring->recovery[i], archive_key, context,
+                               sr_buf_extend(wrapped, ENTRY_BYTES), err);
+    }
+    if (status != SR_OK) {
+        wrapped->size = before;
+        return sr_err_prefix(err, "wrap the key of an archive");
+    }
+    return SR_OK;
+}
+
+/* ---- Unwrapping ---- */
+
+/* Find the key that opens @entry. *ret_found says whether it is at hand. */
+static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *entry,
+                     struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], bool *ret_found,
+                     struct sr_err *err)
+{
+    const struct sr_recovery_private *own = keyring->recovery_private;
+    const uint8_t *id = entry + 1;
+    const uint8_t *salt = entry + HEAD_BYTES;
+    *ret_found = true;
+    if (entry[0] == FOR_CLUSTER && keyring->secret != NULL &&
+        memcmp(id, keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES) == 0) {
+        return cluster_key(keyring->secret, salt, context, ret_key, err);
+    }
+    if (entry[0] == FOR_RECOVERY && own != NULL &&
+        memcmp(id, own->public_half.id, SR_KEY_ID_BYTES) == 0) {
+        int status =
+            recovery_key(own->x25519, salt, salt, own->public_half.x25519, context, ret_key, err);
+        return status == SR_KEY ? sr_err_set(err, SR_CORRUPT, "an ephemeral key is damaged")
+                                : status;
+    }
+    *ret_found = false;
+    return SR_OK;
+}
+
+static int decrypt_entry(const uint8_t *entry, const uint8_t key[SR_KEY_BYTES],
+                         uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
+{
+    struct sr_aead *aead = sr_aead_new(key);
+    int status =
+        sr_aead_decrypt(aead, SR_DOMAIN_ARCHIVE_KEY, 0, entry, HEAD_BYTES,
+                        entry + HEAD_BYTES + SALT_BYTES, SR_KEY_BYTES, ret_archive_key, err);
+    sr_aead_free(aead);
+    return status == SR_CORRUPT
+               ? sr_err_set(err, SR_CORRUPT,
+                            "the wrapped key is damaged, or was wrapped for another archive")
+               : status;
+}
+
+/* Write the keys that an archive is sealed for: "cluster 1122334455667788, recovery key 99...". */
+static void list_entries(struct sr_bytes wrapped, char *text, size_t size)
+{
+    size_t used = 0;
+    text[0] = 0;
+    for (size_t at = 0; at < wrapped.size && used < size; at += ENTRY_BYTES) {
+        int n = snprintf(text + used, size - used, "%s%s %016llx", at == 0 ? "" : ", ",
+                         wrapped.data[at] == FOR_CLUSTER ? "archive key" : "recovery key",
+                         (unsigned long long)sr_get_u64(wrapped.data + at + 1));
+        used += n > 0 ? (size_t)n : 0;
+    }
+}
+
+static int no_matching_key(const struct sr_archive_keyring *keyring, struct sr_bytes wrapped,
+                           struct sr_err *err)
+{
+    char wrapped_for[256];
+    list_entries(wrapped, wrapped_for, sizeof(wrapped_for));
+    if (keyring->recovery_private != NULL) {
+        return sr_err_set(err, SR_KEY, "recovery key %016llx does not open it: it is sealed for %s",
+                          (unsigned long long)sr_get_u64(keyring->recovery_private->public_half.id),
+                          wrapped_for);
+    }
+    if (keyring->secret != NULL) {
+        return sr_err_set(err, SR_KEY, "archive key %016llx does not open it: it is sealed for %s",
+                          (unsigned long long)sr_get_u64(keyring->secret->wrapping_key_id),
+                          wrapped_for);
+    }
+    return sr_err_set(err, SR_KEY, "no key is at hand: it is sealed for %s", wrapped_for);
+}
+
+static int check_entries(struct sr_bytes wrapped, struct sr_err *err)
+{
+    if (wrapped.size == 0 || wrapped.size % ENTRY_BYTES != 0 ||
+        wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "the wrapped keys have %zu bytes", wrapped.size);
+    }
+    for (size_t at = 0; at < wrapped.size; at += ENTRY_BYTES) {
+        if (wrapped.data[at] != FOR_CLUSTER && wrapped.data[at] != FOR_RECOVERY) {
+            return sr_err_set(err, SR_CORRUPT, "a key that is wrapped in an unknown way");
+        }
+    }
+    return SR_OK;
+}
+
+static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
+                  uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
+{
+    const struct sr_archive_keyring *keyring = arg;
+    int status = check_entries(wrapped, err);
+    for (size_t at = 0; status == SR_OK && at < wrapped.size; at += ENTRY_BYTES) {
+        uint8_t key[SR_KEY_BYTES];
+        bool found = false;
+        status = entry_key(keyring, wrapped.data + at, context, key, &found, err);
+        if (status == SR_OK && found) {
+            status = decrypt_entry(wrapped.data + at, key, ret_archive_key, err);
+            sr_secret_wipe(key, sizeof(key));
+            return status;
+        }
+    }
+    return status == SR_OK ? no_matching_key(keyring, wrapped, err) : status;
+}
+
+/* The table of functions has one argument for reading and writing, and it is not const. */
+struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *keyring)
+{
+    union {
+        const struct sr_archive_keyring *in;
+        void *out;
+    } arg = {.in = keyring};
+    return (struct sr_archive_keys){.wrap = wrap, .unwrap = unwrap, .arg = arg.out};
+}
+
+bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t wrapping_key_id[SR_KEY_ID_BYTES])
+{
+    const uint8_t *entry = head.data + SR_ARCHIVE_HEADER_BYTES; /* the cluster's is the first */
+    return head.size >= SR_ARCHIVE_HEAD_BYTES && entry[0] == FOR_CLUSTER &&
+           memcmp(entry + 1, wrapping_key_id, SR_KEY_ID_BYTES) == 0;
+}

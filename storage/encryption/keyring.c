@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The keyring file:
+ *
+ *   header, 80 bytes, in the clear: magic, format version, flags, since when this KEK wraps it
+ *   (seconds; 0: as long as its first DEK is there), cluster id, member id, size of the list, salt
+ *   list of data keys, sealed under HKDF(KEK, salt), which also authenticates the whole header
+ *
+ * Each write draws a new salt and so gets a new key. That key is used once, so its nonce may be 0.
+ * The ids are in the clear so that an error can tell another member's keyring from a wrong KEK.
+ */
+#include "storage/encryption/keyring.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/buf.h"
+#include "base/check.h"
+#include "base/crc32.h"
+#include "base/file.h"
+#include "base/secret.h"
+#include "base/shred.h"
+#include "storage/encryption/aead.h"
+#include "storage/encryption/hkdf.h"
+#include "storage/encryption/keyring_impl.h"
+
+#define MAGIC          "SRKEYS\r\n"
+#define MAGIC_BYTES    8
+#define VERSION        1
+#define HEADER_BYTES   (MAGIC_BYTES + 4 * 4 + 2 * 8 + 8 + SR_SALT_BYTES)
+#define DATA_KEY_BYTES (4 + 1 + 8 + SR_KEY_BYTES)
+#define LIST_BYTES     (4 + 4 + SR_DATA_KEYS_MAX * DATA_KEY_BYTES) /* at most; in secret memory */
+#define FILE_BYTES     (HEADER_BYTES + LIST_BYTES + SR_AEAD_TAG_BYTES)
+
+#define SINCE_AT       (MAGIC_BYTES + 3 * 4)
+
+static int hkdf(const uint8_t key[SR_KEY_BYTES], const uint8_t *salt, size_t salt_size,
+                const char *label, uint8_t ret_key[SR_KEY_BYTES])
+{
+    return sr_hkdf((struct sr_bytes){key, SR_KEY_BYTES}, (struct sr_bytes){salt, salt_size},
+                   sr_bytes_of(label), ret_key, NULL) == SR_OK;
+}
+
+/* The sealer of a keyring file, from the KEK and the file's salt. NULL when OpenSSL fails. */
+static struct sr_aead *file_aead(const uint8_t *master_key, const uint8_t *salt)
+{
+    uint8_t key[SR_KEY_BYTES];
+    struct sr_aead *aead = NULL;
+    if (hkdf(master_key, salt, SR_SALT_BYTES, "strongroom keyring", key)) {
+        aead = sr_aead_new(key);
+    }
+    sr_secret_wipe(key, sizeof(key));
+    return aead;
+}
+
+/* ---- The list, as bytes ---- */
+
+static size_t pack_list(const struct sr_keyring *keyring, uint8_t *out)
+{
+    uint8_t *at = out;
+    sr_put_u32(at, keyring->active_id);
+    sr_put_u32(at + 4, keyring->count);
+    at += 8;
+    for (uint32_t i = 0; i < keyring->count; i++) {
+        const struct data_key *data_key = &keyring->data_keys[i];
+        sr_put_u32(at, data_key->id);
+        at[4] = data_key->state;
+        sr_put_u64(at + 5, data_key->created_ms);
+        memcpy(at + 13, data_key->key, SR_KEY_BYTES);
+        at += DATA_KEY_BYTES;
+    }
+    return (size_t)(at - out);
+}
+
+static int unpack_list(const uint8_t *list, size_t size, struct sr_keyring *keyring)
+{
+    struct sr_reader reader = sr_reader_of(list, size);
+    int found_active = 0;
+
+    keyring->active_id = sr_read_u32(&reader);
+    keyring->count = sr_read_u32(&reader);
+    if (keyring->count > SR_DATA_KEYS_MAX) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < keyring->count; i++) {
+        struct data_key *data_key = &keyring->data_keys[i];
+        data_key->id = sr_read_u32(&reader);
+        data_key->state = sr_read_u8(&reader);
+        data_key->created_ms = sr_read_u64(&reader);
+        sr_read_copy(&reader, data_key->key, SR_KEY_BYTES);
+        found_active |= data_key->id == keyring->active_id && data_key->state == DATA_KEY_ACTIVE;
+    }
+    return found_active && !reader.failed && sr_reader_left(&reader) == 0;
+}
+
+/* ---- Writing ---- */
+
+static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key,
+                     struct sr_buf *ret_file, struct sr_err *err)
+{
+    uint8_t salt[SR_SALT_BYTES];
+    sr_random_bytes(salt, sizeof(salt));
+    uint8_t *list = sr_secret_alloc(LIST_BYTES);
+    size_t size = pack_list(keyring, list);
+
+    sr_buf_append(ret_file, MAGIC, MAGIC_BYTES);
+    sr_buf_append_u32(ret_file, VERSION);
+    sr_buf_append_u32(ret_file, 0); /* compatible features */
+    sr_buf_append_u32(ret_file, 0); /* incompatible features */
+    sr_buf_append_u32(ret_file, (uint32_t)(keyring->master_key.since_ms / 1000));
+    sr_buf_append_u64(ret_file, keyring->cluster_id);
+    sr_buf_append_u64(ret_file, keyring->member_id);
+    sr_buf_append_u64(ret_file, size);
+    sr_buf_append(ret_file, salt, sizeof(salt));
+    sr_check(ret_file->size == HEADER_BYTES);
+    sr_buf_extend(ret_file, size + SR_AEAD_TAG_BYTES);
+
+    int status = SR_CRYPTO;
+    struct sr_aead *aead = file_aead(master_key, salt);
+    if (aead == NULL) {
+        sr_err_set(err, SR_CRYPTO, "HKDF failed");
+    } else {
+        status =
+            sr_aead_encrypt(aead, SR_DOMAIN_KEYRING, sr_aead_next_counter(aead), ret_file->data,
+                            HEADER_BYTES, list, size, ret_file->data + HEADER_BYTES, err);
+    }
+    sr_aead_free(aead);
+    sr_secret_free(list, LIST_BYTES);
+    return status;
+}
+
+int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *master_key,
+                     struct sr_err *err)
+{
+    struct sr_buf file = {0};
+    int old_fd = open(path, O_WRONLY | O_CLOEXEC);
+    int status = pack_file(keyring, master_key, &file, err);
+    if (status == SR_OK) {
+        keyring->file_crc = sr_crc32(file.data, file.size);
+        status = sr_file_replace(path, file.data, file.size, err);
+    }
+    if (old_fd >= 0) {
+        struct stat stat;
+        if (status == SR_OK && fstat(old_fd, &stat) == 0 && stat.st_nlink == 0) {
+            sr_shred(old_fd);
+        }
+        close(old_fd);
+    }
+    sr_buf_close(&file);
+    return status;
+}
+
+int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
+                      uint64_t member_id, struct sr_err *err)
+{
+    struct stat stat;
+
+    if (lstat(path, &stat) == 0) {
+        return sr_err_set(err, SR_EXISTS, "keyring %s exists already", path);
+    }
+    struct sr_keyring *keyring = sr_secret_alloc(sizeof(*keyring));
+    keyring->cluster_id = cluster_id;
+    keyring->member_id = member_id;
+    sr_keyring_generate_key(keyring);
+    int status = sr_keyring_write(keyring, path, master_key, err);
+    sr_keyring_close(keyring);
+    return status;
+}
+
+/* ---- Reading ---- */
+
+/* Read the file at @path to @file (FILE_BYTES). */
+static int read_file(const char *path, uint8_t *file, size_t *ret_size, struct sr_err *err)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "keyring %s", path);
+    }
+    int64_t size = sr_file_pread(fd, file, FILE_BYTES, 0);
+    close(fd);
+    if (size < 0) {
+        return sr_err_errno(err, SR_IO, (int)-size, "keyring %s", path);
+    }
+    *ret_size = (size_t)size;
+    return SR_OK;
+}
+
+int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err)
+{
+    uint8_t file[FILE_BYTES];
+    size_t size = 0;
+    int status = read_file(path, file, &size, err);
+    *ret = status == SR_OK ? sr_crc32(file, size) : 0;
+    return status;
+}
+
+/* Check the header, which is in the clear. The size of the list goes to @ret_list. */
+static int check_header(const char *path, const uint8_t *file, size_t size, uint64_t cluster_id,
+                        uint64_t member_id, size_t *ret_list, struct sr_err *err)
+{
+    if (size < HEADER_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "keyring %s: cut to %zu bytes", path, size);
+    }
+    struct sr_reader reader = sr_reader_of(file, HEADER_BYTES);
+    struct sr_bytes magic = sr_read_bytes(&reader, MAGIC_BYTES);
+    uint32_t version = sr_read_u32(&reader);
+    sr_read_u32(&reader); /* compatible features may be ignored */
+    uint32_t incompatible = sr_read_u32(&reader);
+    sr_read_u32(&reader);
+    uint64_t cluster = sr_read_u64(&reader);
+    uint64_t member = sr_read_u64(&reader);
+    uint64_t list = sr_read_u64(&reader);
+
+    if (memcmp(magic.data, MAGIC, MAGIC_BYTES) != 0) {
+        return sr_err_set(err, SR_FORMAT, "keyring %s: not a keyring", path);
+    }
+    if (version != VERSION || incompatible != 0) {
+        return sr_err_set(err, SR_FORMAT,
+                          "keyring %s: format version %u, features %#x: written by a newer version",
+                          path, version, incompatible);
+    }
+    if (cluster != cluster_id || member != member_id) {
+        return sr_err_set(err, SR_REJECTED,
+                          "keyring %s belongs to member %016llx of cluster %016llx, "
+                          "this is member %016llx of cluster %016llx",
+                          path, (unsigned long long)member, (unsigned long long)cluster,
+                          (unsigned long long)member_id, (unsigned long long)cluster_id);
+    }
+    if (list > LIST_BYTES || size != HEADER_BYTES + list + SR_AEAD_TAG_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "keyring %s: %zu bytes do not fit its header", path,
+                          size);
+    }
+    *ret_list = (size_t)list;
+    return SR_OK;
+}
+
+int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
+                    uint64_t member_id, struct sr_keyring **ret, struct sr_err *err)
+{
+    uint8_t file[FILE_BYTES + 1];
+    size_t size = 0;
+    size_t list_size = 0;
+    struct sr_aead *aead = NULL;
+    uint8_t *list = NULL;
+    struct sr_keyring *keyring = NULL;
+
+    int status = read_file(path, file, &size, err);
+    if (status == SR_OK) {
+        status = check_header(path, file, size, cluster_id, member_id, &list_size, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    aead = file_aead(master_key, file + HEADER_BYTES - SR_SALT_BYTES);
+    if (aead == NULL) {
+        return sr_err_set(err, SR_CRYPTO, "keyring %s: HKDF failed", path);
+    }
+    list = sr_secret_alloc(LIST_BYTES);
+    keyring = sr_secret_alloc(sizeof(*keyring));
+    status = sr_aead_decrypt(aead, SR_DOMAIN_KEYRING, 0, file, HEADER_BYTES, file + HEADER_BYTES,
+                             list_size, list, err);
+    if (status != SR_OK) {
+        status = sr_err_set(err, SR_KEY,
+                            "keyring %s does not open: the master key is not its key, or the "
+                            "file was altered (the two cannot be told apart)",
+                            path);
+        goto out;
+    }
+    if (!unpack_list(list, list_size, keyring)) {
+        status = sr_err_set(err, SR_FORMAT, "keyring %s: unknown list of keys", path);
+        goto out;
+    }
+    keyring->cluster_id = cluster_id;
+    keyring->member_id = member_id;
+    keyring->file_crc = sr_crc32(file, size);
+    uint64_t since_s = sr_get_u32(file + SINCE_AT);
+    keyring->master_key = sr_key_metadata_of(
+        master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
+    *ret = keyring;
+    keyring = NULL;
+out:
+    sr_keyring_close(keyring);
+    sr_secret_free(list, LIST_BYTES);
+    sr_aead_free(aead);
+    return status;
+}
+
+int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys,
+                      uint64_t cluster_id, uint64_t member_id, struct sr_keyring **ret,
+                      struct sr_err *err)
+{
+    int status = SR_KEY;
+    for (size_t i = 0; i < master_keys->count && status == SR_KEY; i++) {
+        status = sr_keyring_open(path, master_keys->keys[i], cluster_id, member_id, ret, err);
+    }
+    return status;
+}
+
+void sr_keyring_close(struct sr_keyring *keyring)
+{
+    sr_secret_free(keyring, sizeof(*keyring));
+}

@@ -1,0 +1,372 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Recovery keys: from 32 random bytes to two key pairs, to a line of text, and back.
+ *
+ *   private   BASE64(root 32, checksum 4)
+ *   public    BASE64(X25519 32, Ed25519 32, checksum 4)
+ *
+ * The checksum is the start of a SHA-256 over the first word of the line and the key bytes. It
+ * catches a typing mistake at once, and not only when the key fails to open a backup.
+ */
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/file.h"
+#include "base/secret.h"
+#include "storage/encryption/aead.h"
+#include "storage/encryption/archive_key.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/hkdf.h"
+
+#define PUBLIC_WORD    "strongroom-recovery-public-1"
+#define PRIVATE_WORD   "strongroom-recovery-private-1"
+#define X25519_LABEL   "strongroom recovery x25519"
+#define SIGNING_LABEL  "strongroom recovery proof"
+#define ID_LABEL       "strongroom recovery key id"
+
+#define CHECKSUM_BYTES 4
+#define ROOT_BYTES     32
+#define PUBLIC_BYTES   (32 + SR_SIGNING_BYTES)
+#define BLOB_BYTES_MAX (PUBLIC_BYTES + CHECKSUM_BYTES)
+#define BASE64_MAX     ((BLOB_BYTES_MAX + 2) / 3 * 4)
+#define FILE_BYTES_MAX 4096
+
+/* ---- Making ---- */
+
+/* SHA-256 over @label, a 0 byte and @data. */
+static int labeled_sha256(const char *label, struct sr_bytes data, uint8_t ret[SR_SHA256_BYTES],
+                          struct sr_err *err)
+{
+    uint8_t *message = sr_secret_alloc(strlen(label) + 1 + data.size);
+    size_t size = strlen(label) + 1;
+    memcpy(message, label, size);
+    memcpy(message + size, data.data, data.size);
+    int status = sr_sha256((struct sr_bytes){message, size + data.size}, ret, err);
+    sr_secret_free(message, size + data.size);
+    return status;
+}
+
+static int public_id(struct sr_recovery_public *key, struct sr_err *err)
+{
+    uint8_t both[PUBLIC_BYTES];
+    uint8_t digest[SR_SHA256_BYTES];
+    memcpy(both, key->x25519, 32);
+    memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
+    int status = labeled_sha256(ID_LABEL, (struct sr_bytes){both, sizeof(both)}, digest, err);
+    if (status == SR_OK) {
+        memcpy(key->id, digest, SR_KEY_ID_BYTES);
+    }
+    return status;
+}
+
+static int by_id(const void *a, const void *b)
+{
+    return memcmp(a, b, SR_KEY_ID_BYTES);
+}
+
+int sr_recovery_keys_id(const struct sr_recovery_public *keys, size_t count,
+                        uint8_t ret[SR_KEY_ID_BYTES], struct sr_err *err)
+{
+    uint8_t ids[SR_RECOVERY_KEYS_MAX][SR_KEY_ID_BYTES] = {0};
+    uint8_t digest[SR_SHA256_BYTES];
+    sr_check(count <= SR_RECOVERY_KEYS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        memcpy(ids[i], keys[i].id, SR_KEY_ID_BYTES);
+    }
+    qsort(ids, count, SR_KEY_ID_BYTES, by_id);
+    int status =
+        labeled_sha256(ID_LABEL, (struct sr_bytes){ids[0], count * SR_KEY_ID_BYTES}, digest, err);
+    if (status == SR_OK) {
+        memcpy(ret, digest, SR_KEY_ID_BYTES);
+    }
+    return status;
+}
+
+static int derive_halves(struct sr_recovery_private *key, struct sr_err *err)
+{
+    struct sr_bytes root = {key->root, ROOT_BYTES};
+    struct sr_bytes none = {0};
+    int status = sr_hkdf(root, none, sr_bytes_of(X25519_LABEL), key->x25519, err);
+    if (status == SR_OK) {
+        status = sr_hkdf(root, none, sr_bytes_of(SIGNING_LABEL), key->signing_seed, err);
+    }
+    if (status == SR_OK) {
+        status = sr_x25519_public(key->x25519, key->public_half.x25519, err);
+    }
+    if (status == SR_OK) {
+        status = sr_ed25519_public(key->signing_seed, key->public_half.signing_key, err);
+    }
+    return status == SR_OK ? public_id(&key->public_half, err) : status;
+}
+
+static int private_of(const uint8_t root[ROOT_BYTES], struct sr_recovery_private **ret,
+                      struct sr_err *err)
+{
+    struct sr_recovery_private *key = sr_secret_alloc(sizeof(*key));
+    memcpy(key->root, root, ROOT_BYTES);
+    int status = derive_halves(key, err);
+    if (status != SR_OK) {
+        sr_recovery_private_free(key);
+        return status;
+    }
+    *ret = key;
+    return SR_OK;
+}
+
+int sr_recovery_generate(struct sr_recovery_private **ret, struct sr_err *err)
+{
+    uint8_t root[ROOT_BYTES];
+    sr_random_bytes(root, sizeof(root));
+    int status = private_of(root, ret, err);
+    sr_secret_wipe(root, sizeof(root));
+    return status;
+}
+
+void sr_recovery_private_free(struct sr_recovery_private *key)
+{
+    sr_secret_free(key, sizeof(*key));
+}
+
+/* ---- Text ---- */
+
+static void format(const char *word, struct sr_bytes data,
+                   char ret_text[SR_RECOVERY_TEXT_CHARS_MAX])
+{
+    uint8_t blob[BLOB_BYTES_MAX];
+    uint8_t digest[SR_SHA256_BYTES];
+    char base64[BASE64_MAX + 1];
+    sr_check(data.size + CHECKSUM_BYTES <= sizeof(blob));
+    sr_check(labeled_sha256(word, data, digest, NULL) == SR_OK);
+    memcpy(blob, data.data, data.size);
+    memcpy(blob + data.size, digest, CHECKSUM_BYTES);
+    (void)EVP_EncodeBlock((unsigned char *)base64, blob, (int)(data.size + CHECKSUM_BYTES));
+    (void)snprintf(ret_text, SR_RECOVERY_TEXT_CHARS_MAX, "%s %s", word, base64);
+    sr_secret_wipe(blob, sizeof(blob));
+    sr_secret_wipe(base64, sizeof(base64));
+}
+
+void sr_recovery_public_format(const struct sr_recovery_public *key,
+                               char ret_text[SR_RECOVERY_TEXT_CHARS_MAX])
+{
+    uint8_t both[PUBLIC_BYTES];
+    memcpy(both, key->x25519, 32);
+    memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
+    format(PUBLIC_WORD, (struct sr_bytes){both, sizeof(both)}, ret_text);
+}
+
+void sr_recovery_private_format(const struct sr_recovery_private *key,
+                                char ret_text[SR_RECOVERY_TEXT_CHARS_MAX])
+{
+    format(PRIVATE_WORD, (struct sr_bytes){key->root, ROOT_BYTES}, ret_text);
+}
+
+static struct sr_bytes trimmed(const char *text, size_t size)
+{
+    while (size > 0 && isspace((unsigned char)text[size - 1])) {
+        size--;
+    }
+    while (size > 0 && isspace((unsigned char)text[0])) {
+        text++;
+        size--;
+    }
+    return (struct sr_bytes){(const uint8_t *)text, size};
+}
+
+/* Accepts only what EVP_EncodeBlock makes of @size bytes. */
+static bool decode_base64(struct sr_bytes text, uint8_t *out, size_t size)
+{
+    uint8_t padded[BASE64_MAX];
+    char again[BASE64_MAX + 1];
+    size_t chars = (size + 2) / 3 * 4;
+    bool ok = text.size == chars && chars <= sizeof(padded) &&
+              EVP_DecodeBlock(padded, text.data, (int)chars) == (int)(chars / 4 * 3);
+    if (ok) {
+        (void)EVP_EncodeBlock((unsigned char *)again, padded, (int)size);
+        ok = memcmp(again, text.data, chars) == 0;
+        memcpy(out, padded, size);
+    }
+    sr_secret_wipe(padded, sizeof(padded));
+    sr_secret_wipe(again, sizeof(again));
+    return ok;
+}
+
+/* Read what follows @word: @size bytes and their checksum. */
+static int parse(const char *word, struct sr_bytes line, uint8_t *out, size_t size,
+                 struct sr_err *err)
+{
+    uint8_t blob[BLOB_BYTES_MAX];
+    uint8_t digest[SR_SHA256_BYTES];
+    size_t head = strlen(word) + 1;
+    if (line.size < head || memcmp(line.data, word, head - 1) != 0 || line.data[head - 1] != ' ') {
+        return sr_err_set(err, SR_KEY, "it does not begin with \"%s\"", word);
+    }
+    if (!decode_base64((struct sr_bytes){line.data + head, line.size - head}, blob,
+                       size + CHECKSUM_BYTES)) {
+        sr_secret_wipe(blob, sizeof(blob));
+        return sr_err_set(err, SR_KEY, "what follows \"%s\" is not the Base64 of %zu bytes", word,
+                          size + CHECKSUM_BYTES);
+    }
+    int status = labeled_sha256(word, (struct sr_bytes){blob, size}, digest, err);
+    if (status == SR_OK && memcmp(digest, blob + size, CHECKSUM_BYTES) != 0) {
+        status = sr_err_set(err, SR_KEY,
+                            "its checksum is wrong: a character differs from what was "
+                            "written down");
+    }
+    if (status == SR_OK) {
+        memcpy(out, blob, size);
+    }
+    sr_secret_wipe(blob, sizeof(blob));
+    return status;
+}
+
+static bool begins_with(struct sr_bytes line, const char *word)
+{
+    return line.size >= strlen(word) && memcmp(line.data, word, strlen(word)) == 0;
+}
+
+int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_public *ret,
+                             struct sr_err *err)
+{
+    struct sr_bytes line = trimmed(text, size);
+    struct sr_recovery_public key;
+    uint8_t both[PUBLIC_BYTES];
+    if (begins_with(line, PRIVATE_WORD)) {
+        return sr_err_set(err, SR_KEY,
+                          "this is a private recovery key, which belongs to people: "
+                          "nodes need the public one");
+    }
+    int status = parse(PUBLIC_WORD, line, both, sizeof(both), err);
+    if (status != SR_OK) {
+        return status;
+    }
+    memcpy(key.x25519, both, 32);
+    memcpy(key.signing_key, both + 32, SR_SIGNING_BYTES);
+    status = public_id(&key, err);
+    if (status == SR_OK) {
+        *ret = key;
+    }
+    return status;
+}
+
+int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_private **ret,
+                              struct sr_err *err)
+{
+    struct sr_bytes line = trimmed(text, size);
+    uint8_t root[ROOT_BYTES];
+    if (begins_with(line, PUBLIC_WORD)) {
+        return sr_err_set(err, SR_KEY,
+                          "this is a public recovery key: only the private one, which "
+                          "was printed once, opens archives");
+    }
+    int status = parse(PRIVATE_WORD, line, root, sizeof(root), err);
+    if (status == SR_OK) {
+        status = private_of(root, ret, err);
+    }
+    sr_secret_wipe(root, sizeof(root));
+    return status;
+}
+
+/* ---- Files ---- */
+
+static int check_file(int fd, bool secret, struct sr_err *err)
+{
+    struct stat stat;
+    if (fstat(fd, &stat) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "fstat");
+    }
+    if (!S_ISREG(stat.st_mode)) {
+        return sr_err_set(err, SR_KEY, "not a regular file");
+    }
+    if (secret && sr_secret_file_is_exposed(&stat)) {
+        return sr_err_set(err, SR_KEY, "mode %03o lets others in; only its owner may read it",
+                          (unsigned)(stat.st_mode & 0777));
+    }
+    return SR_OK;
+}
+
+static int read_text(const char *path, bool secret, char *text, size_t *ret_size,
+                     struct sr_err *err)
+{
+    /* O_NONBLOCK: opening a named pipe must not hang. */
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        int status = errno == ENOENT ? SR_NOT_FOUND : errno == EACCES ? SR_KEY : SR_IO;
+        return sr_err_errno(err, status, errno, "open");
+    }
+    int status = check_file(fd, secret, err);
+    if (status == SR_OK) {
+        int64_t size = sr_file_pread(fd, text, FILE_BYTES_MAX, 0);
+        if (size < 0) {
+            status = sr_err_errno(err, SR_IO, (int)-size, "read");
+        } else if (size == FILE_BYTES_MAX) {
+            status = sr_err_set(err, SR_KEY, "larger than any recovery key");
+        } else {
+            *ret_size = (size_t)size;
+        }
+    }
+    close(fd);
+    return status;
+}
+
+/* Find the only line that is neither empty nor a comment. */
+static int find_line(const char *text, size_t size, struct sr_bytes *ret, struct sr_err *err)
+{
+    struct sr_bytes found = {0};
+    for (size_t at = 0; at < size;) {
+        const char *end = memchr(text + at, '\n', size - at);
+        size_t length = end != NULL ? (size_t)(end - (text + at)) : size - at;
+        struct sr_bytes line = trimmed(text + at, length);
+        if (line.size > 0 && line.data[0] != '#') {
+            if (found.size > 0) {
+                return sr_err_set(err, SR_KEY, "it has more than one line");
+            }
+            found = line;
+        }
+        at += length + 1;
+    }
+    if (found.size == 0) {
+        return sr_err_set(err, SR_KEY, "there is no key in it");
+    }
+    *ret = found;
+    return SR_OK;
+}
+
+int sr_recovery_public_read(const char *path, struct sr_recovery_public *ret, struct sr_err *err)
+{
+    char text[FILE_BYTES_MAX];
+    size_t size = 0;
+    struct sr_bytes line;
+    int status = read_text(path, false, text, &size, err);
+    if (status == SR_OK) {
+        status = find_line(text, size, &line, err);
+    }
+    if (status == SR_OK) {
+        status = sr_recovery_public_parse((const char *)line.data, line.size, ret, err);
+    }
+    sr_secret_wipe(text, sizeof(text)); /* in case it is the private one */
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "recovery key %s", path);
+}
+
+int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret, struct sr_err *err)
+{
+    char *text = sr_secret_alloc(FILE_BYTES_MAX);
+    size_t size = 0;
+    struct sr_bytes line;
+    int status = read_text(path, true, text, &size, err);
+    if (status == SR_OK) {
+        status = find_line(text, size, &line, err);
+    }
+    if (status == SR_OK) {
+        status = sr_recovery_private_parse((const char *)line.data, line.size, ret, err);
+    }
+    sr_secret_free(text, FILE_BYTES_MAX);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "recovery key %s", path);
+}

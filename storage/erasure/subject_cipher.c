@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * All nodes seal under the same keys, so nonces cannot count from 0. Each cipher counts from a
+ * random start of 96 bits. OpenSSL fails here only if it is used wrongly.
+ */
+#include "storage/erasure/subject_cipher.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/encryption/aead.h"
+#include "storage/erasure/subject_impl.h"
+
+/* Behind the ciphertext. */
+enum { NONCE_AT = SR_AEAD_TAG_BYTES, EPOCH_AT = NONCE_AT + 12, SIZE_AT = EPOCH_AT + 4 };
+_Static_assert(SIZE_AT + 2 == SR_SUBJECT_OVERHEAD_BYTES, "layout");
+
+static void digest_of(struct sr_digest *digest, struct sr_bytes data, uint8_t ret[SR_DIGEST_BYTES])
+{
+    sr_check(sr_digest_begin(digest) && sr_digest_add(digest, data.data, data.size) &&
+             sr_digest_end(digest, ret));
+}
+
+void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpose,
+                       struct sr_bytes info, uint8_t ret_key[SR_KEY_BYTES])
+{
+    enum { INFO_AT = 4 + SR_KEY_BYTES + 1 };
+    uint8_t input[INFO_AT + SR_KEY_BYTES];
+    sr_check(info.size <= SR_KEY_BYTES);
+    sr_put_u32(input, 1);
+    memcpy(input + 4, key, SR_KEY_BYTES);
+    input[INFO_AT - 1] = (uint8_t)purpose;
+    memcpy(input + INFO_AT, info.data, info.size);
+    struct sr_digest *digest = sr_digest_new();
+    digest_of(digest, (struct sr_bytes){input, INFO_AT + info.size}, ret_key);
+    sr_digest_free(digest);
+    sr_secret_wipe(input, sizeof(input));
+}
+
+struct sr_subject_cipher *sr_subject_cipher_new(struct sr_subjects *table)
+{
+    struct sr_subject_cipher *cipher = sr_zalloc(sizeof(*cipher));
+    cipher->table = table;
+    cipher->as_of = UINT32_MAX;
+    cipher->digest = sr_digest_new();
+    cipher->gcm = sr_gcm_new();
+    sr_list_init(&cipher->all);
+    pthread_rwlock_wrlock(&table->lock);
+    sr_list_append(&table->ciphers, &cipher->all);
+    pthread_rwlock_unlock(&table->lock);
+    return cipher;
+}
+
+void sr_subject_cipher_free(struct sr_subject_cipher *cipher)
+{
+    if (cipher == NULL) {
+        return;
+    }
+    pthread_rwlock_wrlock(&cipher->table->lock);
+    sr_list_remove(&cipher->all);
+    pthread_rwlock_unlock(&cipher->table->lock);
+    sr_gcm_free(cipher->gcm);
+    sr_digest_free(cipher->digest);
+    sr_free(cipher);
+}
+
+void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch)
+{
+    cipher->as_of = epoch;
+}
+
+void sr_subject_cipher_wipe_key(struct sr_subject_cipher *cipher)
+{
+    static const uint8_t none[SR_KEY_BYTES];
+    sr_gcm_set_key(cipher->gcm, none);
+}
+
+struct sr_subject sr_subject_named(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
+{
+    struct sr_subject subject = {0};
+    uint8_t digest[SR_DIGEST_BYTES];
+    digest_of(cipher->digest, prefix, digest);
+    memcpy(subject.id, digest, sizeof(subject.id));
+    return subject;
+}
+
+size_t sr_subject_size_in(struct sr_bytes ciphertext)
+{
+    return ciphertext.size < SR_SUBJECT_OVERHEAD_BYTES
+               ? 0
+               : (size_t)ciphertext.data[ciphertext.size - 2] << 8 |
+                     ciphertext.data[ciphertext.size - 1];
+}
+
+struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_bytes name,
+                                struct sr_bytes ciphertext)
+{
+    size_t size = sr_subject_size_in(ciphertext);
+    if (size == 0 || size > name.size) {
+        return (struct sr_subject){0};
+    }
+    struct sr_subject subject = sr_subject_named(cipher, (struct sr_bytes){name.data, size});
+    subject.epoch =
+        sr_get_u32(ciphertext.data + ciphertext.size - SR_SUBJECT_OVERHEAD_BYTES + EPOCH_AT);
+    return subject;
+}
+
+void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
+{
+    struct sr_subject subject = sr_subject_named(cipher, prefix);
+    pthread_rwlock_rdlock(&cipher->table->lock);
+    sr_subject_index_prefetch(cipher->table, subject.id, cipher->prefetched.id);
+    pthread_rwlock_unlock(&cipher->table->lock);
+    cipher->prefetched = subject;
+}
+
+bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
+                        struct sr_bytes value, uint8_t *out)
+{
+    struct sr_subject subject =
+        sr_subject_named(cipher, (struct sr_bytes){name.data, subject_size});
+    uint8_t *end = out + value.size;
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t nonce[SR_GCM_NONCE_BYTES];
+    sr_random_bytes(nonce, sizeof(nonce));
+
+    pthread_rwlock_rdlock(&cipher->table->lock);
+    subject.epoch = sr_subjects_epoch_of(cipher->table, subject.id);
+    enum sr_subject_state state = sr_subjects_find_locked(cipher->table, &subject, key);
+    sr_check(state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW);
+    sr_gcm_set_key(cipher->gcm, key);
+    sr_secret_wipe(key, sizeof(key));
+    sr_check(sr_gcm_encrypt(cipher->gcm, nonce, name, value, out));
+    pthread_rwlock_unlock(&cipher->table->lock);
+
+    memcpy(end + NONCE_AT, nonce, sizeof(nonce));
+    sr_put_u32(end + EPOCH_AT, subject.epoch);
+    sr_put_u16(end + SIZE_AT, (uint16_t)subject_size);
+    return state == SR_SUBJECT_KNOWN;
+}
+
+static bool decrypt_with(struct sr_gcm *gcm, const uint8_t *key, struct sr_bytes name,
+                         struct sr_bytes ciphertext, uint8_t *out)
+{
+    size_t size = ciphertext.size - SR_SUBJECT_OVERHEAD_BYTES;
+    sr_gcm_set_key(gcm, key);
+    return sr_gcm_decrypt(gcm, ciphertext.data + size + NONCE_AT, name,
+                          (struct sr_bytes){ciphertext.data, size + SR_AEAD_TAG_BYTES}, out);
+}
+
+int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
+                       struct sr_bytes ciphertext, uint8_t *out, struct sr_err *err)
+{
+    struct sr_subject subject = sr_subject_of(cipher, name, ciphertext);
+    uint8_t key[SR_KEY_BYTES];
+    pthread_rwlock_rdlock(&cipher->table->lock);
+    enum sr_subject_state state = sr_subjects_find_locked(cipher->table, &subject, key);
+    if (state == SR_SUBJECT_ERASED &&
+        sr_subjects_find_erased(cipher->table, &subject, cipher->as_of, key)) {
+        state = SR_SUBJECT_KNOWN;
+    }
+    bool decrypted = (state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW) &&
+                     decrypt_with(cipher->gcm, key, name, ciphertext, out);
+    sr_secret_wipe(key, sizeof(key));
+    pthread_rwlock_unlock(&cipher->table->lock);
+    if (state == SR_SUBJECT_ERASED) {
+        return SR_NOT_FOUND;
+    }
+    return decrypted ? SR_OK : sr_err_set(err, SR_KEY, "no key of its subject opens a value");
+}

@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes and reads blocks. The seal binds a block to its place, and the chain shows what is
+ * missing.
+ */
+#include "storage/mvcc/audit/audit_table.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "storage/mvcc/lmdb/lmdb_format.h"
+#include "storage/mvcc/memtable/memtable_impl.h"
+#include "storage/mvcc/store_internal.h"
+
+#define NAME "audit"
+
+/* All nodes must cut the chunks of a snapshot at the same places. */
+#define READ_BYTES ((size_t)256 * 1024)
+
+struct sr_audit_row {
+    _Atomic(struct sr_audit_row *) next;
+    struct sr_audit_block block;
+    uint8_t bytes[];
+};
+
+/* ---- Writing ---- */
+
+void sr_audit_append(struct sr_store *store, const struct sr_audit_block *block)
+{
+    struct sr_memtable *active = store->active;
+    size_t size = sizeof(struct sr_audit_row) + block->bytes.size;
+    struct sr_audit_row *row = sr_plain_alloc(&active->index->audit, size);
+    sr_check(block->first == store->apply.audit.head.number + 1);
+    atomic_init(&row->next, NULL);
+    row->block = *block;
+    row->block.bytes.data = memcpy(row->bytes, block->bytes.data, block->bytes.size);
+    atomic_store_explicit(active->audit_last == NULL ? &active->audit : &active->audit_last->next,
+                          row, memory_order_release);
+    active->audit_last = row;
+    active->audit_bytes += size;
+    store->apply.audit.head = block->end;
+}
+
+static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_block *block,
+                   struct sr_buf *encrypted, struct sr_err *err)
+{
+    uint8_t number[8];
+    sr_put_u64(number, block->end.number);
+    sr_buf_clear(encrypted);
+    int status =
+        sr_value_encrypt(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){number, sizeof(number)},
+                         block->bytes, encrypted, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    int code = mdb_put(txn, lmdb->audit, &(MDB_val){sizeof(number), number},
+                       &(MDB_val){encrypted->size, encrypted->data}, MDB_APPEND);
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write the audit log", err);
+}
+
+static int remove_pruned(const struct sr_lmdb *lmdb, MDB_txn *txn, uint64_t base,
+                         struct sr_err *err)
+{
+    MDB_cursor *cursor = NULL;
+    MDB_val key;
+    MDB_val value;
+    int code = mdb_cursor_open(txn, lmdb->audit, &cursor);
+    while (code == 0 && (code = mdb_cursor_get(cursor, &key, &value, MDB_FIRST)) == 0 &&
+           key.mv_size == 8 && sr_get_u64(key.mv_data) <= base) {
+        code = mdb_cursor_del(cursor, 0);
+    }
+    mdb_cursor_close(cursor);
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK
+                                             : sr_lmdb_failed(code, "prune the audit log", err);
+}
+
+int sr_audit_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
+                   bool may_remove, struct sr_err *err)
+{
+    const struct sr_audit_span *span = &memtable->state.audit;
+    struct sr_lmdb *lmdb = &store->lmdb;
+    struct sr_buf scratch = {0};
+    if (span->head.number == 0) {
+        return SR_OK;
+    }
+    sr_audit_span_pack(span, &scratch);
+    int status =
+        sr_meta_put_encrypted(lmdb, txn, NAME, (struct sr_bytes){scratch.data, scratch.size}, err);
+    if (status == SR_OK && !atomic_load(&lmdb->has_audit)) {
+        status = sr_lmdb_format_add(lmdb, txn, SR_STORE_AUDIT, err);
+        status = status == SR_OK ? sr_audit_table_open(lmdb, txn, MDB_CREATE, err) : status;
+    }
+    for (const struct sr_audit_row *row = memtable->audit; status == SR_OK && row != NULL;
+         row = row->next) {
+        status = put_row(lmdb, txn, &row->block, &scratch, err);
+    }
+    sr_buf_close(&scratch);
+    return status == SR_OK && may_remove && span->base.number > 0
+               ? remove_pruned(lmdb, txn, span->base.number, err)
+               : status;
+}
+
+/* ---- Reading ---- */
+
+int sr_audit_span_load(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_audit_span *ret,
+                       struct sr_err *err)
+{
+    uint8_t packed[SR_AUDIT_SPAN_BYTES] = {0};
+    struct sr_reader reader = sr_reader_of(packed, sizeof(packed));
+    size_t size = 0;
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, NAME, &size, err);
+    if (status == SR_OK) {
+        status = sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err);
+    }
+    sr_audit_span_read(&reader, ret);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+struct sr_audit_span sr_store_audit_span(struct sr_store *store)
+{
+    pthread_mutex_lock(&store->mutex);
+    struct sr_audit_span span = store->published.audit;
+    pthread_mutex_unlock(&store->mutex);
+    return span;
+}
+
+struct sr_audit_cursor sr_audit_cursor_of(struct sr_view *view, const struct sr_audit_span *span)
+{
+    span = span != NULL ? span : &view->state.audit;
+    struct sr_audit_cursor cursor = {.span = *span,
+                                     .at = span->base,
+                                     .decryptor = &view->decryptor,
+                                     .txn = view->txn,
+                                     .has_table = view->has_audit};
+    for (size_t i = 0; i < SR_TABLES_WITH_VALUES; i++) {
+        cursor.rows[i] = view->tables[i] != NULL ? atomic_load(&view->tables[i]->audit) : NULL;
+    }
+    return cursor;
+}
+
+void sr_audit_cursor_close(struct sr_audit_cursor *cursor)
+{
+    sr_buf_wipe(&cursor->plain);
+}
+
+static const struct sr_audit_row *find_row(const struct sr_audit_row *row, uint64_t number)
+{
+    while (row != NULL && row->block.end.number < number) {
+        row = row->next;
+    }
+    return row != NULL && row->block.first <= number ? row : NULL;
+}
+
+static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct sr_audit_block *ret,
+                        struct sr_err *err)
+{
+    uint8_t wanted[8];
+    MDB_val key = {sizeof(wanted), wanted};
+    MDB_val encrypted = {0};
+    MDB_cursor *rows = NULL;
+    sr_put_u64(wanted, number);
+    int code = mdb_cursor_open(cursor->txn, cursor->decryptor->lmdb->audit, &rows);
+    code = code == 0 ? mdb_cursor_get(rows, &key, &encrypted, MDB_SET_RANGE) : code;
+    mdb_cursor_close(rows);
+    if (code != 0) {
+        return code == MDB_NOTFOUND
+                   ? sr_audit_corrupt(err, number, "truncated: the log ends before it")
+                   : sr_lmdb_failed(code, "read", err);
+    }
+    size_t size = encrypted.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
+    sr_buf_clear(&cursor->plain);
+    int status = size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX
+                     ? SR_CORRUPT
+                     : sr_value_decrypt(cursor->decryptor, cursor->txn, SR_DOMAIN_AUDIT,
+                                        (struct sr_bytes){key.mv_data, key.mv_size},
+                                        (struct sr_bytes){encrypted.mv_data, encrypted.mv_size},
+                                        sr_buf_extend(&cursor->plain, size), err);
+    if (status != SR_OK || !sr_audit_block_open((struct sr_bytes){cursor->plain.data, size}, ret)) {
+        return sr_audit_corrupt(err, number, "edited or moved: the seal of its block is broken");
+    }
+    return ret->first <= number ? SR_OK : sr_audit_corrupt(err, number, "deleted");
+}
+
+static int pruned(uint64_t base, struct sr_err *err)
+{
+    return sr_err_set(err, SR_REJECTED, "the audit log is pruned up to entry %" PRIu64, base);
+}
+
+/* The block that has entry @number. */
+static int find(struct sr_audit_cursor *cursor, uint64_t number, struct sr_audit_block *ret,
+                struct sr_err *err)
+{
+    struct sr_audit_span stored;
+    cursor->last = find_row(cursor->last, number);
+    for (size_t i = 0; cursor->last == NULL && i < SR_TABLES_WITH_VALUES; i++) {
+        cursor->last = find_row(cursor->rows[i], number);
+    }
+    if (cursor->last != NULL) {
+        *ret = cursor->last->block;
+        return SR_OK;
+    }
+    if (!cursor->has_table) {
+        return sr_err_set(err, SR_LIMIT, "the first block of the audit log is being written");
+    }
+    if (find_on_disk(cursor, number, ret, err) == SR_OK) {
+        return SR_OK;
+    }
+    /* The transaction of a view may be newer than its state. */
+    if (sr_audit_span_load(cursor->decryptor, cursor->txn, &stored, err) == SR_OK &&
+        number <= stored.base.number) {
+        return pruned(stored.base.number, err);
+    }
+    return sr_err_prefix(err, "audit log");
+}
+
+int sr_audit_seek(struct sr_audit_cursor *cursor, uint64_t after, struct sr_err *err)
+{
+    const struct sr_audit_span *span = &cursor->span;
+    struct sr_audit_block block = {0};
+    if (after < span->base.number) {
+        return pruned(span->base.number, err);
+    }
+    if (after == span->base.number || after >= span->head.number) {
+        cursor->at = after == span->base.number ? span->base : span->head;
+        return SR_OK;
+    }
+    int status = find(cursor, after, &block, err);
+    cursor->at = block.end;
+    return status == SR_OK && block.end.number > after ? sr_audit_seek(cursor, block.first - 1, err)
+                                                       : status;
+}
+
+int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, struct sr_err *err)
+{
+    const struct sr_audit_link *head = &cursor->span.head;
+    sr_check(cursor->at.number < head->number);
+    int status = find(cursor, cursor->at.number + 1, ret, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = sr_audit_link_advance(&cursor->at, ret, err);
+    if (status == SR_OK && cursor->at.number >= head->number &&
+        !sr_audit_link_equal(&cursor->at, head)) {
+        status =
+            sr_audit_corrupt(err, ret->first, "forked: its block is not the head of the state");
+    }
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
+}
+
+int sr_audit_read(struct sr_view *view, const struct sr_audit_span *span, uint64_t *after,
+                  struct sr_buf *out, struct sr_err *err)
+{
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, span);
+    struct sr_audit_block block = {0};
+    int status = sr_audit_seek(&cursor, *after, err);
+    while (status == SR_OK && cursor.at.number < cursor.span.head.number &&
+           out->size < READ_BYTES) {
+        status = sr_audit_next(&cursor, &block, err);
+        if (status == SR_OK) {
+            sr_audit_block_pack(&block, out);
+            *after = block.end.number;
+        }
+    }
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+int sr_audit_fail_if_corrupt(struct sr_store *store, int status, const struct sr_err *err)
+{
+    return status == SR_CORRUPT || status == SR_IO ? sr_store_fail(store, err) : status;
+}

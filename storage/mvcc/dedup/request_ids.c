@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Remembering answers and finding them again: in the ring (request_ring.h) while they are fresh, in
+ * the table `request` later.
+ */
+#include "storage/mvcc/dedup/request_ids.h"
+
+#include <openssl/evp.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/limits.h"
+#include "storage/mvcc/dedup/request_record.h"
+#include "storage/mvcc/dedup/request_ring.h"
+
+/* How many forgotten answers one transaction deletes. */
+#define REMOVED_MAX 100000
+
+/* The most that may be remembered at the current feature level. */
+static size_t capacity_of(const struct sr_store *store)
+{
+    return store->apply.requests.is_running ? store->options.timed_requests_max
+                                            : SR_DEDUP_ENTRIES_MAX;
+}
+
+void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
+{
+    struct sr_requests *requests = store->requests;
+    struct sr_request_clock *clock = &store->apply.requests;
+    sr_request_clock_tick(clock, wall_ms, requests->first, requests->next);
+    while (requests->first < clock->first) {
+        sr_request_ring_evict(requests);
+    }
+}
+
+bool sr_requests_are_full(const struct sr_store *store)
+{
+    return store->apply.requests.is_running &&
+           sr_requests_count(store) >= store->options.timed_requests_max;
+}
+
+void sr_requests_start(struct sr_store *store)
+{
+    sr_request_ring_start(store->requests, store->apply.requests.first);
+}
+
+int sr_request_name(const Strongroom__Command *command, const char *user,
+                    struct sr_request_name *ret, struct sr_err *err)
+{
+    struct sr_buf text = {0};
+    sr_check(command->request_id.len == SR_REQUEST_ID_BYTES);
+    sr_buf_append_u32(&text, (uint32_t)command->operation_case);
+    sr_buf_append(&text, command->request_id.data, SR_REQUEST_ID_BYTES);
+    sr_buf_append(&text, command->actor, strnlen(command->actor, SR_ACTOR_BYTES_MAX));
+    if (*user != 0) {
+        sr_buf_append_u8(&text, 0);
+        sr_buf_append(&text, user, strlen(user));
+    }
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    bool is_hashed = EVP_Digest(text.data, text.size, digest, NULL, EVP_sha256(), NULL) == 1;
+    sr_buf_close(&text);
+    if (!is_hashed) {
+        return sr_err_set(err, SR_CRYPTO, "request id: SHA-256 failed");
+    }
+    memcpy(ret->bytes, digest, sizeof(ret->bytes));
+    return SR_OK;
+}
+
+static void copy_result(const struct sr_dedup_entry *item, uint64_t digest, struct sr_outcome *ret)
+{
+    if (item->digest != digest) {
+        ret->error = SR_API_REQUEST_ID_REUSED;
+        return;
+    }
+    ret->error = item->without_body ? SR_API_RESULT_NOT_STORED : item->error;
+    ret->revision = item->revision;
+    sr_buf_append(&ret->body, item->body, item->size);
+}
+
+/* Read an answer from LMDB. This is rare, so it uses a new transaction: an older one might not see
+ * the answer yet. */
+static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr_request_name *name,
+                        uint64_t digest, struct sr_outcome *ret, struct sr_err *err)
+{
+    sr_lmdb_enter(&store->lmdb);
+    MDB_txn *txn = NULL;
+    struct sr_decryptor decryptor;
+    sr_decryptor_init(&decryptor, &store->lmdb);
+    struct sr_dedup_entry *item = NULL;
+    uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
+    sr_put_u64(key_bytes, number);
+    MDB_val key = {sizeof(key_bytes), key_bytes};
+    MDB_val value = {0};
+    int status = SR_OK;
+    int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
+    if (code == 0) {
+        code = mdb_get(txn, store->lmdb.request, &key, &value);
+    }
+    if (code == MDB_NOTFOUND) {
+        status = sr_err_set(err, SR_CORRUPT, "request %llu is missing", (unsigned long long)number);
+        goto out;
+    }
+    if (code != 0) {
+        status = sr_lmdb_failed(code, "read a remembered request", err);
+        goto out;
+    }
+    status = sr_request_record_decrypt(&decryptor, txn, &key, &value, &item, err);
+    if (status != SR_OK) {
+        goto out;
+    }
+    if (memcmp(&item->name, name, sizeof(*name)) != 0) {
+        status =
+            sr_err_set(err, SR_CORRUPT, "request %llu is another one", (unsigned long long)number);
+        goto out;
+    }
+    copy_result(item, digest, ret);
+out:
+    sr_free(item);
+    sr_decryptor_close(&decryptor);
+    mdb_txn_abort(txn);
+    return status;
+}
+
+int sr_requests_find(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
+                     struct sr_outcome *ret, struct sr_err *err)
+{
+    struct sr_requests *requests = store->requests;
+    sr_request_ring_drop_durable(requests);
+    const struct sr_dedup_entry *unflushed = NULL;
+    uint64_t number = 0;
+    if (!sr_request_ring_find(requests, name, &number, &unflushed)) {
+        return SR_NOT_FOUND;
+    }
+    if (unflushed != NULL) {
+        copy_result(unflushed, digest, ret);
+        return SR_OK;
+    }
+    return find_on_disk(store, number, name, digest, ret, err);
+}
+
+/* On its way to disk with @active. */
+static void add_to_table(struct sr_memtable *active, struct sr_dedup_entry *item)
+{
+    if (active->dedup_last == NULL) {
+        active->dedup = item;
+    } else {
+        active->dedup_last->next = item;
+    }
+    active->dedup_last = item;
+    active->dedup_bytes += sizeof(*item) + item->size;
+}
+
+void sr_requests_add(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
+                     const struct sr_outcome *outcome, bool without_body)
+{
+    struct sr_requests *requests = store->requests;
+    if (outcome->body.size > SR_DEDUP_RESULT_BYTES_MAX) {
+        without_body = true;
+    }
+    size_t size = without_body ? 0 : outcome->body.size;
+    struct sr_dedup_entry *item = sr_alloc(sizeof(*item) + size);
+    *item = (struct sr_dedup_entry){.number = requests->next,
+                                    .name = *name,
+                                    .digest = digest,
+                                    .error = outcome->error,
+                                    .revision = outcome->revision,
+                                    .without_body = without_body,
+                                    .size = size};
+    atomic_init(&item->references, 2);
+    atomic_init(&item->durable, false);
+    if (size > 0) {
+        memcpy(item->body, outcome->body.data, size);
+    }
+    sr_request_ring_drop_durable(requests);
+    sr_request_ring_add(requests, capacity_of(store), name, item);
+    add_to_table(store->active, item);
+}
+
+int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from,
+                       struct sr_err *err)
+{
+    struct sr_requests *requests = store->requests;
+    if (requests->next == requests->first && !store->apply.requests.is_running) {
+        sr_request_ring_start(requests, from->number);
+    }
+    if (from->number != requests->next || sr_request_ring_has(requests, &from->name)) {
+        return sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
+                          (unsigned long long)from->number);
+    }
+    struct sr_dedup_entry *item = sr_memdup(from, sizeof(*from) + from->size);
+    item->next = NULL;
+    atomic_init(&item->references, 2);
+    atomic_init(&item->durable, false);
+    sr_request_ring_drop_durable(requests);
+    sr_request_ring_add(requests, capacity_of(store), &item->name, item);
+    add_to_table(store->active, item);
+    return SR_OK;
+}
+
+int sr_requests_install(struct sr_store *store, const struct sr_dedup_entry *from,
+                        struct sr_err *err)
+{
+    const struct sr_requests *requests = store->requests;
+    struct sr_dedup_entry *item;
+    int status;
+
+    if (sr_request_ring_has(requests, &from->name)) {
+        return SR_OK;
+    }
+    item = sr_memdup(from, sizeof(*from) + from->size);
+    if (requests->next != requests->first || store->apply.requests.is_running) {
+        item->number = requests->next;
+    }
+    status = sr_requests_import(store, item, err);
+    sr_free(item);
+    return status;
+}
+
+size_t sr_requests_count(const struct sr_store *store)
+{
+    return (size_t)(store->requests->next - store->requests->first);
+}
+
+int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *decryptor,
+                     struct sr_err *err)
+{
+    struct sr_requests *requests = sr_request_ring_new(store->hash_key);
+    const struct sr_request_clock *clock = &store->apply.requests;
+    uint8_t first[SR_REQUEST_KEY_BYTES];
+    MDB_cursor *cursor = NULL;
+    MDB_val key = {sizeof(first), first};
+    MDB_val value = {0};
+    int status = SR_OK;
+    sr_put_u64(first, clock->first); /* what was forgotten may not have been removed yet */
+    sr_request_ring_start(requests, clock->first);
+    int code = mdb_cursor_open(txn, store->lmdb.request, &cursor);
+    if (code == 0) {
+        code = mdb_cursor_get(cursor, &key, &value, MDB_SET_RANGE);
+    }
+    for (; code == 0; code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) {
+        struct sr_dedup_entry *item = NULL;
+        status = sr_request_record_decrypt(decryptor, txn, &key, &value, &item, err);
+        if (status != SR_OK) {
+            goto out;
+        }
+        bool is_first = requests->next == requests->first && !clock->is_running;
+        bool in_order = (is_first || item->number == requests->next) &&
+                        !sr_request_ring_has(requests, &item->name);
+        if (in_order && is_first) {
+            sr_request_ring_start(requests, item->number);
+        }
+        if (in_order) {
+            sr_request_ring_add(requests, capacity_of(store), &item->name, NULL);
+        } else {
+            status = sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
+                                (unsigned long long)item->number);
+        }
+        sr_free(item);
+        if (status != SR_OK) {
+            goto out;
+        }
+    }
+    if (code != MDB_NOTFOUND) {
+        status = sr_lmdb_failed(code, "read remembered requests", err);
+        goto out;
+    }
+    store->requests = requests;
+    requests = NULL;
+out:
+    mdb_cursor_close(cursor);
+    sr_requests_free(requests);
+    return status;
+}
+
+/* Delete the answers before number @first from LMDB, or as many of them as one call may. */
+static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first, struct sr_err *err)
+{
+    MDB_cursor *cursor = NULL;
+    MDB_val key = {0};
+    MDB_val value = {0};
+    int code = mdb_cursor_open(txn, store->lmdb.request, &cursor);
+    for (int i = 0; code == 0 && i < REMOVED_MAX; i++) {
+        code = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
+        if (code != 0 || key.mv_size != SR_REQUEST_KEY_BYTES || sr_get_u64(key.mv_data) >= first) {
+            break;
+        }
+        sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_REQUEST, key);
+        code = mdb_cursor_del(cursor, 0);
+    }
+    mdb_cursor_close(cursor);
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK
+                                             : sr_lmdb_failed(code, "forget old requests", err);
+}
+
+/* The clock is stored with the ids that it belongs to. */
+static int write_clock(struct sr_store *store, MDB_txn *txn, const struct sr_request_clock *clock,
+                       struct sr_err *err)
+{
+    uint8_t packed[SR_REQUEST_CLOCK_BYTES];
+    sr_request_clock_pack(clock, packed);
+    return sr_meta_put_encrypted(&store->lmdb, txn, SR_REQUEST_CLOCK_NAME,
+                                 (struct sr_bytes){packed, sizeof(packed)}, err);
+}
+
+int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entry *list,
+                      const struct sr_request_clock *clock, bool may_remove, struct sr_err *err)
+{
+    struct sr_buf encrypted = {0};
+    int status = SR_OK;
+    uint64_t last = 0;
+    for (struct sr_dedup_entry *item = list; item != NULL && status == SR_OK; item = item->next) {
+        uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
+        sr_check(item->next == NULL || item->next->number > item->number);
+        sr_put_u64(key_bytes, item->number);
+        status = sr_request_record_encrypt(&store->lmdb, txn, item, &encrypted, err);
+        if (status != SR_OK) {
+            break;
+        }
+        MDB_val key = {sizeof(key_bytes), key_bytes};
+        MDB_val value = {encrypted.size, encrypted.data};
+        int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_REQUEST, txn,
+                                       store->lmdb.request, key, value);
+        if (code != 0) {
+            status = sr_lmdb_failed(code, "write a remembered request", err);
+        }
+        last = item->number;
+    }
+    sr_buf_close(&encrypted);
+    uint64_t first = last < SR_DEDUP_ENTRIES_MAX ? 0 : last - SR_DEDUP_ENTRIES_MAX + 1;
+    if (status == SR_OK && clock->is_running) {
+        first = clock->first;
+        status = write_clock(store, txn, clock, err);
+    }
+    return status == SR_OK && may_remove ? remove_expired(store, txn, first, err) : status;
+}
+
+void sr_requests_release(struct sr_dedup_entry *list)
+{
+    while (list != NULL) {
+        struct sr_dedup_entry *next = list->next;
+        atomic_store_explicit(&list->durable, true, memory_order_release);
+        sr_dedup_entry_unref(list);
+        list = next;
+    }
+}

@@ -1,0 +1,317 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Each frame has a key of its own, and is bound to its file and its place there. A frame begins in
+ * a new sector, so a torn write cannot harm the one before.
+ */
+#include "storage/mvcc/erasure/subject_file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/secret.h"
+#include "base/shred.h"
+#include "storage/encryption/aead.h"
+#include "storage/mvcc/lmdb/lmdb_format.h"
+#include "storage/mvcc/store_internal.h"
+
+#define NAME            "subjects"
+#define META_BYTES      24
+#define SECTOR_BYTES    512
+#define HEAD_BYTES      (8 + SR_SALT_BYTES)
+#define CHUNK_BYTES_MAX (SR_KEY_BYTES + SR_SUBJECT_CHUNK_ROWS * SR_SUBJECT_ROW_BYTES)
+/* Small frames waste room. The file is written anew when it takes more than this. */
+#define BYTES_PER_ROW_MAX 80
+#define SLACK_BYTES       65536
+
+/* Only a start reads the file. So that no damage waits for that, it is also written anew each day.
+ */
+#define AGE_NS_MAX (UINT64_C(86400) * 1000000000)
+
+static size_t frame_bytes(size_t chunk_bytes)
+{
+    return (HEAD_BYTES + chunk_bytes + SR_AEAD_TAG_BYTES + SECTOR_BYTES - 1) / SECTOR_BYTES *
+           SECTOR_BYTES;
+}
+
+static int open_file(const struct sr_store *store, uint64_t number, int flags, int *ret,
+                     struct sr_err *err)
+{
+    char path[PATH_MAX + 32];
+    (void)snprintf(path, sizeof(path), "%s/" NAME ".%" PRIu64, store->dir, number);
+    *ret = open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+    return *ret >= 0
+               ? SR_OK
+               : sr_err_errno(err, errno == ENOENT ? SR_CORRUPT : SR_IO, errno, "open %s", path);
+}
+
+/* Seal or open, in place, the @frame that lies at the end of @file. */
+static int crypt_frame(const struct sr_store *store, const struct sr_subject_file *file,
+                       uint8_t *frame, bool encrypts, struct sr_err *err)
+{
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t aad[16];
+    uint8_t *chunk = frame + HEAD_BYTES;
+    size_t size = sr_get_u32(frame);
+    int status = sr_keyring_derive(store->options.keyring, sr_get_u32(frame + 4), NAME, frame + 8,
+                                   SR_SALT_BYTES, key, err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "an unknown data key") : status;
+    }
+    struct sr_aead *aead = sr_aead_new(key);
+    sr_secret_wipe(key, sizeof(key));
+    sr_put_u64(aad, file->number);
+    sr_put_u64(aad + 8, file->bytes);
+    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
+                                        size, chunk, err)
+                      : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
+                                        size, chunk, err);
+    sr_aead_free(aead);
+    return status;
+}
+
+/* ---- Reading ---- */
+
+int sr_subject_file_find(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_subject_file *ret,
+                         struct sr_err *err)
+{
+    uint8_t packed[META_BYTES];
+    size_t size;
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, NAME, &size, err);
+    if (status == SR_NOT_FOUND) {
+        return SR_OK;
+    }
+    if (status == SR_OK) {
+        status = sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err);
+    }
+    if (status == SR_OK) {
+        *ret = (struct sr_subject_file){.point = {sr_get_u32(packed), sr_get_u32(packed + 4)},
+                                        .number = sr_get_u64(packed + 8),
+                                        .bytes = sr_get_u64(packed + 16)};
+    }
+    return status;
+}
+
+/* Make @frame the @size bytes at @offset. */
+static int read_bytes(int fd, uint64_t offset, size_t size, struct sr_buf *frame,
+                      struct sr_err *err)
+{
+    sr_buf_clear(frame);
+    int64_t got = sr_file_pread(fd, sr_buf_extend(frame, size), size, offset);
+    if (got < 0) {
+        return sr_err_errno(err, SR_IO, (int)-got, "read");
+    }
+    return (size_t)got == size && sr_get_u32(frame->data) <= CHUNK_BYTES_MAX
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "a frame is cut");
+}
+
+static int read_frame(struct sr_store *store, int fd, struct sr_subject_file *read,
+                      struct sr_err *err)
+{
+    struct sr_buf frame = {0};
+    int status = read_bytes(fd, read->bytes, HEAD_BYTES, &frame, err);
+    uint32_t size = status == SR_OK ? sr_get_u32(frame.data) : 0;
+    if (status == SR_OK) {
+        status = read_bytes(fd, read->bytes, frame_bytes(size), &frame, err);
+    }
+    if (status == SR_OK) {
+        sr_put_u32(frame.data, size); /* whatever the second read has brought */
+        status = crypt_frame(store, read, frame.data, false, err);
+    }
+    if (status == SR_OK) {
+        status = sr_subjects_unpack(store->subjects, read->point.epoch,
+                                    (struct sr_bytes){frame.data + HEAD_BYTES, size}, err);
+    }
+    read->bytes += frame.size;
+    sr_buf_wipe(&frame);
+    return status;
+}
+
+int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    const struct sr_subject_file *file = &store->subject_file;
+    int fd = -1;
+    int status = sr_subject_file_find(&store->decryptor, txn, &store->subject_file, err);
+    if (status != SR_OK || file->point.epoch == 0) {
+        return status;
+    }
+    status = open_file(store, file->number, O_RDONLY, &fd, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    store->subject_file.started_ns = sr_clock_monotonic_ns();
+    struct sr_subject_file read = {.point = file->point, .number = file->number};
+    while (status == SR_OK && read.bytes < file->bytes) {
+        status = read_frame(store, fd, &read, err);
+    }
+    close(fd);
+    if (status == SR_OK && sr_subjects_point(store->subjects).rows != file->point.rows) {
+        status = sr_err_set(err, SR_CORRUPT, "keys are missing");
+    }
+    return status == SR_OK ? sr_subject_file_cleanup(store, err)
+                           : sr_err_prefix(err, NAME ".%" PRIu64, file->number);
+}
+
+/* ---- Writing ---- */
+
+static int write_frame(struct sr_store *store, int fd, struct sr_subject_file *file, uint32_t first,
+                       struct sr_err *err)
+{
+    struct sr_buf frame = {0};
+    sr_buf_append_u32(&frame, 0);
+    sr_buf_append_u32(&frame, sr_keyring_active_id(store->options.keyring));
+    sr_random_bytes(sr_buf_extend(&frame, SR_SALT_BYTES), SR_SALT_BYTES);
+    int status = sr_subjects_pack(store->subjects, file->point, first, &frame, err);
+    size_t size = frame.size - HEAD_BYTES;
+    sr_put_u32(frame.data, (uint32_t)size);
+    (void)sr_buf_extend(&frame, SR_AEAD_TAG_BYTES);
+    if (status == SR_OK) {
+        status = crypt_frame(store, file, frame.data, true, err);
+    }
+    if (status == SR_OK) {
+        size_t rest = frame_bytes(size) - frame.size;
+        memset(sr_buf_extend(&frame, rest), 0, rest);
+        int code = sr_file_pwrite(fd, frame.data, frame.size, file->bytes);
+        status = code == 0 ? SR_OK : sr_err_errno(err, SR_IO, -code, "write");
+    }
+    file->bytes += frame.size;
+    sr_buf_wipe(&frame);
+    return status;
+}
+
+/* Append the rows from @first on to @file, and sync it. */
+static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint32_t first,
+                      struct sr_err *err)
+{
+    bool is_new = file->bytes == 0;
+    int fd = -1;
+    int status = sr_store_verify_file(store, err); /* another volume may be mounted there now */
+    if (status == SR_OK) {
+        status =
+            open_file(store, file->number, O_WRONLY | (is_new ? O_CREAT | O_TRUNC : 0), &fd, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    do {
+        status = write_frame(store, fd, file, first, err);
+        first += SR_SUBJECT_CHUNK_ROWS;
+    } while (status == SR_OK && first < file->point.rows);
+    if (status == SR_OK && fdatasync(fd) != 0) {
+        status = sr_err_errno(err, SR_IO, errno, "sync");
+    }
+    close(fd);
+    return status == SR_OK && is_new ? sr_file_sync_dir(store->dir, err) : status;
+}
+
+static bool can_append(const struct sr_store *store, struct sr_subjects_point point)
+{
+    const struct sr_subject_file *file = &store->subject_file;
+    int fd = -1;
+    if (point.epoch != file->point.epoch ||
+        file->bytes > (uint64_t)point.rows * BYTES_PER_ROW_MAX + SLACK_BYTES ||
+        sr_clock_monotonic_ns() - file->started_ns > AGE_NS_MAX ||
+        open_file(store, file->number, O_RDONLY, &fd, NULL) != SR_OK) {
+        return false;
+    }
+    bool is_complete = lseek(fd, 0, SEEK_END) >= (off_t)file->bytes;
+    close(fd);
+    return is_complete;
+}
+
+int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjects_point point,
+                          struct sr_subject_file *ret, struct sr_err *err)
+{
+    const struct sr_subject_file *old = &store->subject_file;
+    uint8_t packed[META_BYTES];
+    *ret = *old;
+    if (point.epoch > 0 && !can_append(store, point)) {
+        *ret = (struct sr_subject_file){.number = old->number + 1,
+                                        .started_ns = sr_clock_monotonic_ns()};
+    } else if (point.rows == old->point.rows) {
+        return SR_OK;
+    }
+    uint32_t first = ret->point.rows;
+    ret->point = point;
+    int status = write_rows(store, ret, first, err);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, NAME ".%" PRIu64, ret->number);
+    }
+    sr_put_u32(packed, point.epoch);
+    sr_put_u32(packed + 4, point.rows);
+    sr_put_u64(packed + 8, ret->number);
+    sr_put_u64(packed + 16, ret->bytes);
+    status = sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err);
+    return status == SR_OK ? sr_meta_put_encrypted(&store->lmdb, txn, NAME,
+                                                   (struct sr_bytes){packed, sizeof(packed)}, err)
+                           : status;
+}
+
+void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_file *file)
+{
+    store->subject_file = *file;
+}
+
+/* ---- Destroying ---- */
+
+/* Overwriting helps only where the disk writes in place, so its failure is ignored. */
+static int shred(int dir_fd, const char *name, struct sr_err *err)
+{
+    int fd = openat(dir_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd >= 0) {
+        sr_shred(fd);
+        close(fd);
+    }
+    return unlinkat(dir_fd, name, 0) == 0 && fsync(dir_fd) == 0
+               ? SR_OK
+               : sr_err_errno(err, SR_IO, errno, "remove %s", name);
+}
+
+int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
+{
+    struct sr_subject_file *file = &store->subject_file;
+    char kept[32];
+    uint64_t subjects = 0;
+    uint64_t bytes = 0;
+    sr_subjects_measure(store->subjects, &subjects, &bytes);
+    sr_gauge_set(&store->metrics.subjects, (int64_t)subjects);
+    sr_gauge_set(&store->metrics.subjects_bytes, (int64_t)bytes);
+    int status = SR_OK;
+    if (file->point.epoch == 0 || file->old_files_removed || store->options.is_read_only) {
+        return SR_OK;
+    }
+    /* A process that was killed may have left a commit that can be read, but is not on disk. */
+    int code = mdb_env_sync(store->lmdb.env, 1);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "sync", err);
+    }
+    status = sr_store_verify_file(store, err); /* never destroy the keys of another database */
+    if (status != SR_OK) {
+        return status;
+    }
+    DIR *dir = opendir(store->dir);
+    if (dir == NULL) {
+        return sr_err_errno(err, SR_IO, errno, "list %s", store->dir);
+    }
+    (void)snprintf(kept, sizeof(kept), NAME ".%" PRIu64, file->number);
+    for (const struct dirent *entry; status == SR_OK && (entry = readdir(dir)) != NULL;) {
+        if (strncmp(entry->d_name, NAME ".", strlen(NAME ".")) == 0 &&
+            strcmp(entry->d_name, kept) != 0) {
+            status = shred(dirfd(dir), entry->d_name, err);
+        }
+    }
+    closedir(dir);
+    file->old_files_removed = status == SR_OK;
+    if (file->old_files_removed) {
+        sr_subjects_destroy(store->subjects, file->point.epoch);
+    }
+    return status;
+}

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Opens sealed values through a view.
+ */
+#include "storage/mvcc/erasure/subject_value.h"
+
+#include <string.h>
+
+#include "storage/mvcc/store_internal.h"
+
+struct sr_subjects *sr_store_subjects(const struct sr_store *store)
+{
+    return store->subjects;
+}
+
+struct sr_subject_cipher *sr_view_cipher(struct sr_view *view)
+{
+    if (view->cipher == NULL) {
+        view->cipher = sr_subject_cipher_new(view->store->subjects);
+    }
+    if (view != view->store->writer) {
+        sr_subject_cipher_as_of(view->cipher, view->state.subjects.epoch);
+    }
+    return view->cipher;
+}
+
+int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
+                    struct sr_err *err)
+{
+    int status = sr_subject_decrypt(sr_view_cipher(view), key,
+                                    (struct sr_bytes){value->data, value->size}, value->data, err);
+    value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
+    if (status != SR_KEY) {
+        return status;
+    }
+    sr_count(&view->store->metrics.subject_decrypt_failures, 1);
+    return view == view->store->writer ? SR_NOT_FOUND : status;
+}
+
+int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                        struct sr_buf *value, struct sr_err *err)
+{
+    int status = sr_view_value(view, key, version, value, err);
+    return status == SR_OK && version->encrypted ? sr_view_decrypt(view, key, value, err) : status;
+}
+
+int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
+                           const struct sr_version *version, struct sr_buf *value,
+                           struct sr_err *err)
+{
+    struct sr_buf *subjects = view->response_subjects;
+    if (subjects == NULL) {
+        return sr_view_plain_value(view, key, version, value, err);
+    }
+    int status = sr_view_value(view, key, version, value, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_subject subject =
+        sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value->data, value->size});
+    status = sr_view_decrypt(view, key, value, err);
+    if (status == SR_OK &&
+        (subjects->size == 0 || memcmp(subjects->data + subjects->size - sizeof(subject), &subject,
+                                       sizeof(subject)) != 0)) {
+        sr_buf_append(subjects, &subject, sizeof(subject));
+    }
+    return status;
+}
+
+/* Whether a subject that @key may have was ever erased. */
+static bool may_be_erased(struct sr_view *view, struct sr_bytes key)
+{
+    for (size_t size = 1; view->state.subjects.epoch > 1 && size <= key.size; size++) {
+        if (key.data[size - 1] != '/') {
+            continue;
+        }
+        struct sr_subject subject =
+            sr_subject_named(sr_view_cipher(view), (struct sr_bytes){key.data, size});
+        if (sr_subjects_find(view->store->subjects, &subject, NULL) == SR_SUBJECT_ERASED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
+                         const struct sr_version *version, int64_t revision, struct sr_work *work,
+                         struct sr_err *err)
+{
+    if (!version->encrypted || revision >= view->state.revision || !may_be_erased(view, key)) {
+        return SR_OK; /* an erasure deletes what is live */
+    }
+    sr_work_spend_value(work, version);
+    struct sr_buf value = {0};
+    int status = sr_view_value(view, key, version, &value, err);
+    if (status == SR_OK) {
+        struct sr_subject subject =
+            sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value.data, value.size});
+        status = sr_subjects_find(view->store->subjects, &subject, NULL) == SR_SUBJECT_ERASED
+                     ? SR_NOT_FOUND
+                     : SR_OK;
+    }
+    sr_buf_close(&value);
+    return status;
+}

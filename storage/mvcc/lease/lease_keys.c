@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A row's key is the lease's id and the encrypted name of the key. Its value is sealed and empty:
+ * it shows that we have written the row. The links of a long key precede it.
+ */
+#include "storage/mvcc/lease/lease_keys.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "storage/mvcc/erasure/hidden.h"
+
+#define ID_BYTES      8
+#define ROW_BYTES_MAX (ID_BYTES + SR_ENCRYPTED_NAME_BYTES_MAX)
+
+_Static_assert(ROW_BYTES_MAX <= 511, "LMDB's longest key");
+
+/* @links, which may be NULL, gets those of @name. */
+static size_t pack_row(const struct sr_lmdb *lmdb, int64_t lease, struct sr_bytes name,
+                       struct sr_buf *links, uint8_t out[ROW_BYTES_MAX])
+{
+    sr_put_u64(out, (uint64_t)lease);
+    return ID_BYTES + sr_name_encrypt_links(lmdb->codec, name, links, out + ID_BYTES);
+}
+
+static bool has_lease_id(const MDB_val *row, const uint8_t id[ID_BYTES])
+{
+    return row->mv_size > ID_BYTES && memcmp(row->mv_data, id, ID_BYTES) == 0;
+}
+
+/* ---- Writing ---- */
+
+int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_err *err)
+{
+    uint8_t prefix[ID_BYTES];
+    sr_put_u64(prefix, (uint64_t)id);
+    MDB_cursor *cursor = NULL;
+    int code = mdb_cursor_open(txn, lmdb->attached, &cursor);
+    while (code == 0) {
+        MDB_val row = {sizeof(prefix), prefix};
+        MDB_val value = {0};
+        code = mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE);
+        if (code != 0 || !has_lease_id(&row, prefix)) {
+            break;
+        }
+        sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, row);
+        code = mdb_cursor_del(cursor, 0);
+    }
+    mdb_cursor_close(cursor);
+    return code == 0 || code == MDB_NOTFOUND
+               ? SR_OK
+               : sr_lmdb_failed(code, "forget the keys of a lease", err);
+}
+
+static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_bytes name,
+                   struct sr_buf *encrypted, struct sr_err *err)
+{
+    uint8_t row[ROW_BYTES_MAX];
+    sr_buf_clear(encrypted);
+    size_t size = pack_row(lmdb, lease, name, encrypted, row);
+    int status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_LEASE, (struct sr_bytes){row, size},
+                                  (struct sr_bytes){0}, encrypted, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    MDB_val key = {size, row};
+    MDB_val value = {encrypted->size, encrypted->data};
+    int code =
+        sr_table_digest_put(&lmdb->digests, SR_DIGEST_ATTACHED, txn, lmdb->attached, key, value);
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a key of a lease", err);
+}
+
+static int delete_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_bytes name,
+                      struct sr_err *err)
+{
+    uint8_t row[ROW_BYTES_MAX];
+    MDB_val key = {pack_row(lmdb, lease, name, NULL, row), row};
+    int code = mdb_del(txn, lmdb->attached, &key, NULL);
+    if (code == 0) {
+        sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, key);
+    }
+    /* It went already if the lease has ended. */
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK
+                                             : sr_lmdb_failed(code, "forget a key of a lease", err);
+}
+
+int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
+                      struct sr_err *err)
+{
+    struct sr_buf encrypted = {0};
+    int status = SR_OK;
+    for (const struct sr_memtable_entry *entry = sr_memtable_log(memtable, 0, 0);
+         entry != NULL && status == SR_OK; entry = sr_memtable_log_next(entry)) {
+        int64_t before = entry->lease_before;
+        int64_t now = entry->version.lease;
+        if (before == now) {
+            continue;
+        }
+        if (before != 0) {
+            status = delete_row(lmdb, txn, before, sr_memtable_key(entry), err);
+        }
+        if (now != 0 && status == SR_OK) {
+            status = put_row(lmdb, txn, now, sr_memtable_key(entry), &encrypted, err);
+        }
+    }
+    sr_buf_close(&encrypted);
+    return status;
+}
+
+/* ---- Reading ---- */
+
+/* Add @name if its newest version is under the lease. */
+static int add_name(struct sr_lease_search *search, struct sr_view *view, struct sr_bytes name,
+                    struct sr_err *err)
+{
+    struct sr_version version = {0};
+    int status = sr_view_get_any(view, name, INT64_MAX, &version, err);
+    if (status == SR_OK && !version.tombstone && version.lease == search->lease &&
+        !(search->omits_hidden && sr_view_hides(view, name) != NULL)) {
+        sr_buf_append_u16(&search->names.packed, (uint16_t)name.size);
+        sr_buf_append(&search->names.packed, name.data, name.size);
+        search->names.count++;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* The other tables of the view have been flushed, so their rows are in LMDB. */
+static int search_memory(struct sr_lease_search *search, struct sr_view *view, struct sr_err *err)
+{
+    int status = SR_OK;
+    for (int i = 0; i < SR_TABLES_WITH_VALUES; i++) {
+        const struct sr_memtable_entry *entry =
+            view->tables[i] == NULL
+                ? NULL
+                : sr_memtable_leases_first(&view->tables[i]->by_lease, search->lease);
+        for (; entry != NULL && status == SR_OK; entry = entry->lease_next) {
+            status = add_name(search, view, sr_memtable_key(entry), err);
+        }
+    }
+    return status;
+}
+
+/* Look at one row. */
+static int visit_row(struct sr_lease_search *search, struct sr_view *view, const MDB_val *row,
+                     const MDB_val *value, struct sr_err *err)
+{
+    struct sr_bytes row_key = {row->mv_data, row->mv_size};
+    uint8_t nothing[1];
+    if (row->mv_size > ROW_BYTES_MAX ||
+        value->mv_size % SR_LINK_BYTES != SR_ENCRYPTED_OVERHEAD_BYTES) {
+        (void)sr_err_set(&view->err, SR_CORRUPT, "a key of a lease: bad size");
+        return sr_view_failed(view, err);
+    }
+    struct sr_bytes links = {value->mv_data, value->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
+    struct sr_bytes encrypted = {links.data + links.size, SR_ENCRYPTED_OVERHEAD_BYTES};
+    int status = sr_value_decrypt(&view->decryptor, view->txn, SR_DOMAIN_LEASE, row_key, encrypted,
+                                  nothing, &view->err);
+    if (status == SR_OK) {
+        search->last_size = row_key.size - ID_BYTES;
+        memcpy(search->last, row_key.data + ID_BYTES, search->last_size);
+        status = sr_name_decrypt(view->store->lmdb.codec, links,
+                                 (struct sr_bytes){search->last, search->last_size}, &search->name,
+                                 &view->err);
+    }
+    if (status != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    return add_name(search, view, (struct sr_bytes){search->name.data, search->name.size}, err);
+}
+
+static int search_rows(struct sr_lease_search *search, struct sr_view *view, size_t max,
+                       struct sr_err *err)
+{
+    uint8_t start[ROW_BYTES_MAX + 1];
+    sr_put_u64(start, (uint64_t)search->lease);
+    memcpy(start + ID_BYTES, search->last, search->last_size);
+    start[ID_BYTES + search->last_size] = 0; /* the first place after the last row */
+    MDB_val row = {ID_BYTES + search->last_size + (search->last_size > 0), start};
+    MDB_val value = {0};
+    MDB_cursor *cursor = NULL;
+    int status = SR_OK;
+    int code = mdb_cursor_open(view->txn, view->store->lmdb.attached, &cursor);
+    if (code == 0) {
+        code = mdb_cursor_get(cursor, &row, &value, MDB_SET_RANGE);
+    }
+    size_t seen = 0;
+    for (; code == 0 && status == SR_OK && has_lease_id(&row, start); seen++) {
+        if (seen >= max) {
+            status = SR_AGAIN;
+            break;
+        }
+        seen += value.mv_size / SR_LINK_BYTES;
+        status = visit_row(search, view, &row, &value, err);
+        if (status == SR_OK) {
+            code = mdb_cursor_get(cursor, &row, &value, MDB_NEXT);
+        }
+    }
+    mdb_cursor_close(cursor);
+    if (code != 0 && code != MDB_NOTFOUND) {
+        (void)sr_lmdb_failed(code, "read the keys of a lease", &view->err);
+        return sr_view_failed(view, err);
+    }
+    return status;
+}
+
+int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, size_t max,
+                         struct sr_err *err)
+{
+    if (view->open_status != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    int status = search->started ? SR_OK : search_memory(search, view, err);
+    search->started = true;
+    if (status == SR_OK && view->has_leases) {
+        sr_lmdb_enter(&view->store->lmdb);
+        status = search_rows(search, view, max, err);
+    }
+    return status;
+}
+
+void sr_lease_search_close(struct sr_lease_search *search)
+{
+    sr_buf_wipe(&search->name);
+    sr_buf_wipe(&search->names.packed);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return sr_bytes_compare(*(const struct sr_bytes *)a, *(const struct sr_bytes *)b);
+}
+
+struct sr_bytes *sr_lease_names_sort(const struct sr_lease_names *names, size_t *ret_count)
+{
+    struct sr_bytes *sorted = sr_calloc(names->count + 1, sizeof(*sorted));
+    struct sr_reader reader = sr_reader_of(names->packed.data, names->packed.size);
+    for (size_t i = 0; i < names->count; i++) {
+        sorted[i] = sr_read_bytes(&reader, sr_read_u16(&reader));
+    }
+    qsort(sorted, names->count, sizeof(*sorted), compare_names);
+    size_t count = 0;
+    for (size_t i = 0; i < names->count; i++) {
+        if (count == 0 || !sr_bytes_equal(sorted[count - 1], sorted[i])) {
+            sorted[count++] = sorted[i];
+        }
+    }
+    *ret_count = count;
+    return sorted;
+}

@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Leases on disk. A flush writes the changes of leases first, then which keys are under a lease:
+ * when a lease ends, all its rows of before go. So a row can be stale for no longer than its lease
+ * lives, wherever it came from.
+ */
+#include "storage/mvcc/lease/lease_table.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/mvcc/lease/lease_keys.h"
+#include "storage/mvcc/lmdb/lmdb_format.h"
+
+#define NUMBER_BYTES 8
+/* Leases that are loaded at a time. */
+#define BATCH_LEASES 4096
+
+/* ---- Apply thread ---- */
+
+static void queue_change(struct sr_memtable *active, const struct sr_lease *lease, bool revoked)
+{
+    struct sr_lease_change *change = sr_zalloc(sizeof(*change));
+    change->lease = *lease;
+    change->revoked = revoked;
+    if (active->leases_last == NULL) {
+        active->leases = change;
+    } else {
+        active->leases_last->next = change;
+    }
+    active->leases_last = change;
+    active->leases_bytes += sizeof(*change);
+}
+
+void sr_lease_add(struct sr_store *store, const struct sr_lease *lease)
+{
+    struct sr_lease added = *lease;
+    uint64_t *granted = &store->apply.leases_granted;
+    if (added.number == 0) {
+        added.number = *granted + 1;
+    }
+    *granted = added.number > *granted ? added.number : *granted;
+    sr_leases_put(store->leases, &added);
+    queue_change(store->active, &added, false);
+}
+
+void sr_lease_remove(struct sr_store *store, int64_t id)
+{
+    struct sr_lease lease = {0};
+    sr_check(sr_lease_find(store, id, &lease));
+    sr_leases_drop(store->leases, id);
+    queue_change(store->active, &lease, true);
+}
+
+void sr_lease_changes_free(struct sr_lease_change *list)
+{
+    while (list != NULL) {
+        struct sr_lease_change *next = list->next;
+        sr_free(list);
+        list = next;
+    }
+}
+
+/* ---- One lease ---- */
+
+void sr_lease_pack(const struct sr_lease *lease, uint8_t out[SR_LEASE_BYTES])
+{
+    sr_put_u64(out, (uint64_t)lease->id);
+    sr_put_u64(out + 8, (uint64_t)lease->ttl);
+    sr_put_u64(out + 16, (uint64_t)lease->revision);
+}
+
+int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr_lease *ret,
+                    struct sr_err *err)
+{
+    *ret = (struct sr_lease){.id = (int64_t)sr_get_u64(in),
+                             .ttl = (int64_t)sr_get_u64(in + 8),
+                             .number = number,
+                             .revision = (int64_t)sr_get_u64(in + 16)};
+    if (ret->id == 0 || ret->ttl < 1 || ret->ttl > SR_LEASE_TTL_MAX || ret->revision < 1) {
+        return sr_err_set(err, SR_CORRUPT, "lease %llu is impossible", (unsigned long long)number);
+    }
+    return SR_OK;
+}
+
+static int decrypt_row(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
+                       const MDB_val *encrypted, struct sr_lease *ret, struct sr_err *err)
+{
+    uint8_t packed[SR_LEASE_BYTES];
+    if (key->mv_size != NUMBER_BYTES ||
+        encrypted->mv_size != sizeof(packed) + SR_ENCRYPTED_OVERHEAD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "lease: bad size");
+    }
+    int status = sr_value_decrypt(
+        decryptor, txn, SR_DOMAIN_LEASE, (struct sr_bytes){key->mv_data, key->mv_size},
+        (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, packed, err);
+    return status == SR_OK ? sr_lease_unpack(packed, sr_get_u64(key->mv_data), ret, err)
+                           : sr_err_prefix(err, "lease");
+}
+
+/* ---- Reading ---- */
+
+int sr_leases_read(struct sr_decryptor *decryptor, MDB_txn *txn, uint64_t *after, size_t max,
+                   struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t first[NUMBER_BYTES];
+    sr_put_u64(first, *after + 1);
+    MDB_val key = {sizeof(first), first};
+    MDB_val encrypted = {0};
+    MDB_cursor *cursor = NULL;
+    int status = SR_OK;
+    int code = mdb_cursor_open(txn, decryptor->lmdb->lease, &cursor);
+    if (code == 0) {
+        code = mdb_cursor_get(cursor, &key, &encrypted, MDB_SET_RANGE);
+    }
+    for (size_t i = 0; code == 0 && status == SR_OK && i < max; i++) {
+        struct sr_lease lease;
+        status = decrypt_row(decryptor, txn, &key, &encrypted, &lease, err);
+        if (status == SR_OK) {
+            sr_buf_append(out, &lease, sizeof(lease));
+            *after = lease.number;
+            code = mdb_cursor_get(cursor, &key, &encrypted, MDB_NEXT);
+        }
+    }
+    mdb_cursor_close(cursor);
+    return code == 0 || code == MDB_NOTFOUND ? status : sr_lmdb_failed(code, "read leases", err);
+}
+
+int sr_leases_read_since(struct sr_decryptor *decryptor, MDB_txn *txn, int64_t since,
+                         struct sr_buf *out, struct sr_err *err)
+{
+    MDB_val key = {0};
+    MDB_val encrypted = {0};
+    MDB_cursor *cursor = NULL;
+    struct sr_lease lease = {.revision = INT64_MAX};
+    int status = SR_OK;
+    int code = mdb_cursor_open(txn, decryptor->lmdb->lease, &cursor);
+    if (code == 0) {
+        code = mdb_cursor_get(cursor, &key, &encrypted, MDB_LAST);
+    }
+    while (code == 0 && status == SR_OK && lease.revision >= since) {
+        status = decrypt_row(decryptor, txn, &key, &encrypted, &lease, err);
+        if (status == SR_OK && lease.revision >= since) {
+            sr_buf_append(out, &lease, sizeof(lease));
+            code = mdb_cursor_get(cursor, &key, &encrypted, MDB_PREV);
+        }
+    }
+    mdb_cursor_close(cursor);
+    return code == 0 || code == MDB_NOTFOUND ? status : sr_lmdb_failed(code, "read leases", err);
+}
+
+/* Take the leases in @found into memory. */
+static int insert_all(struct sr_store *store, const struct sr_buf *found, struct sr_err *err)
+{
+    for (size_t at = 0; at < found->size; at += sizeof(struct sr_lease)) {
+        struct sr_lease lease;
+        struct sr_lease other;
+        memcpy(&lease, found->data + at, sizeof(lease));
+        if (lease.number > store->apply.leases_granted || sr_lease_find(store, lease.id, &other)) {
+            return sr_err_set(err, SR_CORRUPT, "lease %llu has no place",
+                              (unsigned long long)lease.number);
+        }
+        sr_leases_put(store->leases, &lease);
+    }
+    return SR_OK;
+}
+
+int sr_leases_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    store->leases = sr_leases_new(store->hash_key, store->apply.leases_granted);
+    if (!atomic_load(&store->lmdb.has_leases)) {
+        return SR_OK;
+    }
+    struct sr_buf found = {0};
+    uint64_t after = 0;
+    int status = SR_OK;
+    do {
+        sr_buf_clear(&found);
+        status = sr_leases_read(&store->decryptor, txn, &after, BATCH_LEASES, &found, err);
+        if (status == SR_OK) {
+            status = insert_all(store, &found, err);
+        }
+    } while (status == SR_OK && found.size == BATCH_LEASES * sizeof(struct sr_lease));
+    sr_buf_close(&found);
+    return status;
+}
+
+/* ---- Writing ---- */
+
+/* The first lease needs its tables. Until the transaction has committed, only it may use them. */
+static int create_tables(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    if (atomic_load(&store->lmdb.has_leases)) {
+        return SR_OK;
+    }
+    int status = sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_LEASES, err);
+    return status == SR_OK ? sr_lmdb_open_leases(&store->lmdb, txn, MDB_CREATE, err) : status;
+}
+
+static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_lease_change *change,
+                        struct sr_buf *encrypted, struct sr_err *err)
+{
+    uint8_t number[NUMBER_BYTES];
+    uint8_t packed[SR_LEASE_BYTES];
+    sr_put_u64(number, change->lease.number);
+    MDB_val key = {sizeof(number), number};
+    if (change->revoked) {
+        sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_LEASE, key);
+        int code = mdb_del(txn, store->lmdb.lease, &key, NULL);
+        return code == 0 ? sr_attached_clear(&store->lmdb, txn, change->lease.id, err)
+                         : sr_lmdb_failed(code, "end a lease", err);
+    }
+    sr_lease_pack(&change->lease, packed);
+    sr_buf_clear(encrypted);
+    int status = sr_value_encrypt(&store->lmdb, txn, SR_DOMAIN_LEASE,
+                                  (struct sr_bytes){number, sizeof(number)},
+                                  (struct sr_bytes){packed, sizeof(packed)}, encrypted, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    MDB_val value = {encrypted->size, encrypted->data};
+    int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_LEASE, txn, store->lmdb.lease,
+                                   key, value);
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a lease", err);
+}
+
+static int write_count(struct sr_store *store, MDB_txn *txn, uint64_t granted, struct sr_err *err)
+{
+    uint8_t packed[8];
+    sr_put_u64(packed, granted);
+    return sr_meta_put_encrypted(&store->lmdb, txn, SR_LEASES_GRANTED_NAME,
+                                 (struct sr_bytes){packed, sizeof(packed)}, err);
+}
+
+int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
+                    struct sr_err *err)
+{
+    if (memtable->state.leases_granted == 0) {
+        return SR_OK; /* and so no key can be under one */
+    }
+    struct sr_buf encrypted = {0};
+    int status = create_tables(store, txn, err);
+    for (const struct sr_lease_change *change = memtable->leases; change != NULL && status == SR_OK;
+         change = change->next) {
+        status = write_change(store, txn, change, &encrypted, err);
+    }
+    sr_buf_close(&encrypted);
+    if (status == SR_OK && memtable->state.leases_granted != store->durable.leases_granted) {
+        status = write_count(store, txn, memtable->state.leases_granted, err);
+    }
+    return status == SR_OK ? sr_attached_write(&store->lmdb, txn, memtable, err) : status;
+}
+
+void sr_leases_written(struct sr_store *store)
+{
+    atomic_store(&store->lmdb.has_leases, true);
+}

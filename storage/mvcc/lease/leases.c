@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * All leases are in one array, without gaps. A hash table finds them by id. A heap has the times at
+ * which to look at them, with the soonest first.
+ *
+ * A renewal changes only the lease, not the heap. So the heap may name a lease too early, and then
+ * it goes back into the heap with its later time. The heap may also name a lease that is gone. It
+ * is made anew when it is mostly such.
+ */
+#include "storage/mvcc/lease/leases.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/siphash.h"
+#include "storage/mvcc/lease/lease_table.h"
+
+#define INITIAL_CAPACITY ((size_t)64)
+
+struct entry {
+    struct sr_lease lease;
+    uint64_t expiry_ms; /* 0: not known yet */
+    bool is_expired;
+};
+
+struct timer {
+    uint64_t at_ms; /* 0: at once, since the lease is new */
+    uint64_t number;
+    int64_t id;
+};
+
+struct sr_leases {
+    pthread_mutex_t mutex;
+    uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
+    struct entry *entry;
+    size_t count;
+    size_t capacity; /* room in held, a power of two; the table has twice as many slots */
+    uint32_t *table; /* place + 1; 0 is empty */
+    struct timer *heap;
+    size_t timer_count;
+    size_t timer_capacity;
+    uint64_t granted; /* the highest number so far */
+    uint64_t from_ms; /* no lease ends before this time and its TTL */
+};
+
+/* ---- The table ---- */
+
+static size_t slot_mask(const struct sr_leases *leases)
+{
+    return leases->capacity * 2 - 1;
+}
+
+static size_t home_of(const struct sr_leases *leases, int64_t id)
+{
+    uint8_t bytes[8];
+    sr_put_u64(bytes, (uint64_t)id);
+    return sr_siphash(leases->hash_key, (struct sr_bytes){bytes, sizeof(bytes)}) &
+           slot_mask(leases);
+}
+
+/* The slot that holds @id, or the empty one where it belongs. */
+static size_t find_slot(const struct sr_leases *leases, int64_t id)
+{
+    size_t slot = home_of(leases, id);
+    while (leases->table[slot] != 0 && leases->entry[leases->table[slot] - 1].lease.id != id) {
+        slot = (slot + 1) & slot_mask(leases);
+    }
+    return slot;
+}
+
+static struct entry *find(const struct sr_leases *leases, int64_t id)
+{
+    uint32_t index = leases->table[find_slot(leases, id)];
+    return index == 0 ? NULL : &leases->entry[index - 1];
+}
+
+/* Empty @slot, and move up the entries that were stored further on because of it. */
+static void empty_slot(struct sr_leases *leases, size_t slot)
+{
+    size_t mask = slot_mask(leases);
+    size_t gap = slot;
+    for (size_t at = (gap + 1) & mask; leases->table[at] != 0; at = (at + 1) & mask) {
+        size_t home = home_of(leases, leases->entry[leases->table[at] - 1].lease.id);
+        if (((at - home) & mask) >= ((at - gap) & mask)) {
+            leases->table[gap] = leases->table[at];
+            gap = at;
+        }
+    }
+    leases->table[gap] = 0;
+}
+
+static void grow(struct sr_leases *leases)
+{
+    leases->capacity = leases->capacity == 0 ? INITIAL_CAPACITY : leases->capacity * 2;
+    leases->entry = sr_realloc(leases->entry, leases->capacity * sizeof(*leases->entry));
+    sr_free(leases->table);
+    leases->table = sr_calloc(leases->capacity * 2, sizeof(*leases->table));
+    for (size_t i = 0; i < leases->count; i++) {
+        leases->table[find_slot(leases, leases->entry[i].lease.id)] = (uint32_t)i + 1;
+    }
+}
+
+/* ---- The heap ---- */
+
+static void sift_up(struct sr_leases *leases, size_t at, struct timer timer)
+{
+    while (at > 0 && leases->heap[(at - 1) / 2].at_ms > timer.at_ms) {
+        leases->heap[at] = leases->heap[(at - 1) / 2];
+        at = (at - 1) / 2;
+    }
+    leases->heap[at] = timer;
+}
+
+static void sift_down(struct sr_leases *leases, size_t at, struct timer timer)
+{
+    for (;;) {
+        size_t child = 2 * at + 1;
+        if (child + 1 < leases->timer_count &&
+            leases->heap[child + 1].at_ms < leases->heap[child].at_ms) {
+            child++;
+        }
+        if (child >= leases->timer_count || leases->heap[child].at_ms >= timer.at_ms) {
+            break;
+        }
+        leases->heap[at] = leases->heap[child];
+        at = child;
+    }
+    leases->heap[at] = timer;
+}
+
+static struct timer timer_of(const struct entry *entry)
+{
+    return (struct timer){
+        .at_ms = entry->expiry_ms, .number = entry->lease.number, .id = entry->lease.id};
+}
+
+static void make_heap(struct sr_leases *leases)
+{
+    leases->timer_count = leases->count;
+    for (size_t i = 0; i < leases->count; i++) {
+        leases->heap[i] = timer_of(&leases->entry[i]);
+    }
+    for (size_t i = leases->count / 2; i-- > 0;) {
+        sift_down(leases, i, leases->heap[i]);
+    }
+}
+
+static void add_timer(struct sr_leases *leases, const struct entry *entry)
+{
+    if (leases->timer_count == leases->timer_capacity && leases->timer_count > 2 * leases->count) {
+        make_heap(leases); /* has this lease already */
+        return;
+    }
+    if (leases->timer_count == leases->timer_capacity) {
+        leases->timer_capacity =
+            leases->timer_capacity == 0 ? INITIAL_CAPACITY : leases->timer_capacity * 2;
+        leases->heap = sr_realloc(leases->heap, leases->timer_capacity * sizeof(*leases->heap));
+    }
+    leases->timer_count++;
+    sift_up(leases, leases->timer_count - 1, timer_of(entry));
+}
+
+/* ---- Life ---- */
+
+struct sr_leases *sr_leases_new(const uint8_t hash_key[16], uint64_t granted)
+{
+    struct sr_leases *leases = sr_zalloc(sizeof(*leases));
+    pthread_mutex_init(&leases->mutex, NULL);
+    __builtin_memcpy(leases->hash_key, hash_key, sizeof(leases->hash_key));
+    leases->granted = granted;
+    grow(leases);
+    return leases;
+}
+
+void sr_leases_free(struct sr_leases *leases)
+{
+    if (leases == NULL) {
+        return;
+    }
+    pthread_mutex_destroy(&leases->mutex);
+    sr_free(leases->entry);
+    sr_free(leases->table);
+    sr_free(leases->heap);
+    sr_free(leases);
+}
+
+/* ---- Changes ---- */
+
+void sr_leases_put(struct sr_leases *leases, const struct sr_lease *lease)
+{
+    pthread_mutex_lock(&leases->mutex);
+    if (leases->count == leases->capacity) {
+        grow(leases);
+    }
+    size_t slot = find_slot(leases, lease->id);
+    sr_check(lease->id != 0 && leases->table[slot] == 0);
+    leases->entry[leases->count] = (struct entry){.lease = *lease};
+    leases->table[slot] = (uint32_t)++leases->count;
+    leases->granted = lease->number > leases->granted ? lease->number : leases->granted;
+    add_timer(leases, &leases->entry[leases->count - 1]);
+    pthread_mutex_unlock(&leases->mutex);
+}
+
+void sr_leases_drop(struct sr_leases *leases, int64_t id)
+{
+    pthread_mutex_lock(&leases->mutex);
+    size_t slot = find_slot(leases, id);
+    sr_check(leases->table[slot] != 0);
+    size_t index = leases->table[slot] - 1;
+    empty_slot(leases, slot);
+    leases->count--;
+    if (index != leases->count) { /* the last one fills the gap */
+        size_t last = find_slot(leases, leases->entry[leases->count].lease.id);
+        leases->entry[index] = leases->entry[leases->count];
+        leases->table[last] = (uint32_t)index + 1;
+    }
+    pthread_mutex_unlock(&leases->mutex);
+}
+
+bool sr_lease_find(const struct sr_store *store, int64_t id, struct sr_lease *ret)
+{
+    struct sr_leases *leases = store->leases;
+    pthread_mutex_lock(&leases->mutex);
+    const struct entry *entry = find(leases, id);
+    if (entry != NULL) {
+        *ret = entry->lease;
+    }
+    pthread_mutex_unlock(&leases->mutex);
+    return entry != NULL;
+}
+
+size_t sr_lease_count(const struct sr_store *store)
+{
+    pthread_mutex_lock(&store->leases->mutex);
+    size_t count = store->leases->count;
+    pthread_mutex_unlock(&store->leases->mutex);
+    return count;
+}
+
+uint64_t sr_leases_granted(const struct sr_store *store)
+{
+    pthread_mutex_lock(&store->leases->mutex);
+    uint64_t granted = store->leases->granted;
+    pthread_mutex_unlock(&store->leases->mutex);
+    return granted;
+}
+
+/* ---- Time ---- */
+
+static uint64_t full_ttl_expiry(const struct sr_leases *leases, const struct entry *entry,
+                                uint64_t now_ms)
+{
+    uint64_t from_ms = now_ms > leases->from_ms ? now_ms : leases->from_ms;
+    return from_ms + (uint64_t)entry->lease.ttl * 1000;
+}
+
+void sr_leases_promote(struct sr_store *store, uint64_t from_ms)
+{
+    struct sr_leases *leases = store->leases;
+    pthread_mutex_lock(&leases->mutex);
+    leases->from_ms = from_ms;
+    for (size_t i = 0; i < leases->count; i++) {
+        leases->entry[i].is_expired = false;
+        leases->entry[i].expiry_ms = full_ttl_expiry(leases, &leases->entry[i], from_ms);
+    }
+    if (leases->count > 0) {
+        make_heap(leases);
+    }
+    pthread_mutex_unlock(&leases->mutex);
+}
+
+static uint64_t remaining_of(struct entry *entry, uint64_t now_ms)
+{
+    return entry->is_expired || entry->expiry_ms <= now_ms ? 0 : entry->expiry_ms - now_ms;
+}
+
+uint64_t sr_lease_remaining_ms(struct sr_store *store, int64_t id, uint64_t now_ms)
+{
+    struct sr_leases *leases = store->leases;
+    pthread_mutex_lock(&leases->mutex);
+    struct entry *entry = find(leases, id);
+    if (entry != NULL && entry->expiry_ms == 0) {
+        entry->expiry_ms = full_ttl_expiry(leases, entry, now_ms);
+    }
+    uint64_t remaining_ms = entry == NULL ? SR_LEASE_UNKNOWN : remaining_of(entry, now_ms);
+    pthread_mutex_unlock(&leases->mutex);
+    return remaining_ms;
+}
+
+uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms)
+{
+    struct sr_leases *leases = store->leases;
+    pthread_mutex_lock(&leases->mutex);
+    struct entry *entry = find(leases, id);
+    if (entry != NULL && !entry->is_expired) {
+        uint64_t expiry_ms = full_ttl_expiry(leases, entry, now_ms);
+        entry->expiry_ms = expiry_ms > entry->expiry_ms ? expiry_ms : entry->expiry_ms;
+    }
+    uint64_t remaining_ms = entry == NULL ? SR_LEASE_UNKNOWN : remaining_of(entry, now_ms);
+    pthread_mutex_unlock(&leases->mutex);
+    return remaining_ms;
+}
+
+/* Look at the first lease of the heap, whose time has come. Returns whether it has run out. */
+static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t retry_ms,
+                           struct sr_lease *ret)
+{
+    struct timer timer = leases->heap[0];
+    struct entry *entry = find(leases, timer.id);
+    if (entry == NULL || entry->lease.number != timer.number) {
+        leases->timer_count--;
+        if (leases->timer_count > 0) {
+            sift_down(leases, 0, leases->heap[leases->timer_count]);
+        }
+        return false;
+    }
+    if (entry->expiry_ms == 0) {
+        entry->expiry_ms = full_ttl_expiry(leases, entry, now_ms);
+    }
+    bool is_expired = entry->is_expired || entry->expiry_ms <= now_ms;
+    entry->is_expired = is_expired;
+    *ret = entry->lease;
+    timer.at_ms = is_expired ? now_ms + retry_ms : entry->expiry_ms;
+    sift_down(leases, 0, timer);
+    return is_expired;
+}
+
+size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,
+                              struct sr_lease *out, size_t max)
+{
+    struct sr_leases *leases = store->leases;
+    size_t count = 0;
+    sr_check(retry_ms > 0);
+    pthread_mutex_lock(&leases->mutex);
+    while (count < max && leases->timer_count > 0 && leases->heap[0].at_ms <= now_ms) {
+        count += check_heap_top(leases, now_ms, retry_ms, &out[count]);
+    }
+    pthread_mutex_unlock(&leases->mutex);
+    return count;
+}
+
+static int compare_timers(const void *a, const void *b)
+{
+    const struct timer *first = a;
+    const struct timer *second = b;
+    return first->at_ms != second->at_ms    ? (first->at_ms < second->at_ms ? -1 : 1)
+           : first->number < second->number ? -1
+                                            : first->number > second->number;
+}
+
+int64_t *sr_leases_list(struct sr_store *store, uint64_t now_ms, size_t *ret_count)
+{
+    struct sr_leases *leases = store->leases;
+    pthread_mutex_lock(&leases->mutex);
+    size_t count = leases->count;
+    struct timer *order = sr_calloc(count + 1, sizeof(*order));
+    for (size_t i = 0; i < count; i++) {
+        const struct entry *entry = &leases->entry[i];
+        order[i] = timer_of(entry);
+        order[i].at_ms =
+            entry->expiry_ms == 0 ? full_ttl_expiry(leases, entry, now_ms) : entry->expiry_ms;
+    }
+    pthread_mutex_unlock(&leases->mutex);
+    qsort(order, count, sizeof(*order), compare_timers);
+    int64_t *ids = sr_calloc(count + 1, sizeof(*ids));
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = order[i].id;
+    }
+    sr_free(order);
+    *ret_count = count;
+    return ids;
+}

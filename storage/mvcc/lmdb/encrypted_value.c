@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Encrypting and decrypting the values in LMDB. Each process encrypts under new epochs only. So no
+ * nonce repeats even if the file was rolled back, copied or restored: the next process that writes
+ * to it draws a new salt.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/mvcc/lmdb/lmdb.h"
+
+#define EPOCH_KEY_BYTES   4
+#define EPOCH_VALUE_BYTES (SR_SALT_BYTES + 4)
+#define EPOCH_MAX         0x7fffffffu /* the highest bit marks the form */
+
+/* The bit of the stored epoch that marks the short form of a record or header. */
+static uint32_t form_of(uint32_t domain)
+{
+    bool is_short = domain == SR_DOMAIN_SHORT_RECORD || domain == SR_DOMAIN_SHORT_HEADER;
+    return is_short ? SR_SHORT_BIT << 24 : 0;
+}
+
+static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_id,
+                  const uint8_t salt[SR_SALT_BYTES], struct sr_aead **ret, struct sr_err *err)
+{
+    uint8_t key[SR_KEY_BYTES];
+    char label[48];
+    int status;
+
+    (void)snprintf(label, sizeof(label), "strongroom record %u", (unsigned)epoch);
+    status = sr_keyring_derive(lmdb->keyring, data_key_id, label, salt, SR_SALT_BYTES, key, err);
+    if (status == SR_NOT_FOUND) {
+        return sr_err_set(err, SR_KEY,
+                          "epoch %u was sealed under data key %u, which the keyring "
+                          "does not have",
+                          (unsigned)epoch, (unsigned)data_key_id);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    *ret = sr_aead_new(key);
+    sr_secret_wipe(key, sizeof(key));
+    return SR_OK;
+}
+
+/* The number for a new epoch: one more than the newest in the file. */
+static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_epoch,
+                      struct sr_err *err)
+{
+    MDB_cursor *cursor = NULL;
+    MDB_val key;
+    MDB_val value;
+    int status = mdb_cursor_open(txn, lmdb->epoch, &cursor);
+
+    if (status == 0) {
+        status = mdb_cursor_get(cursor, &key, &value, MDB_LAST);
+    }
+    if (cursor != NULL) {
+        mdb_cursor_close(cursor);
+    }
+    if (status == MDB_NOTFOUND) {
+        *ret_epoch = 1;
+        return SR_OK;
+    }
+    if (status != 0) {
+        return sr_lmdb_failed(status, "read epochs", err);
+    }
+    if (key.mv_size != EPOCH_KEY_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "epochs: a key of %zu bytes", key.mv_size);
+    }
+    if (sr_get_u32(key.mv_data) >= EPOCH_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "epochs: no number is left");
+    }
+    *ret_epoch = sr_get_u32(key.mv_data) + 1;
+    return SR_OK;
+}
+
+static int session_begin(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
+{
+    struct sr_session *session = &lmdb->session;
+    struct sr_session fresh = {.data_key_id = sr_keyring_active_id(lmdb->keyring)};
+    int status = next_epoch(lmdb, txn, &fresh.epoch, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_random_bytes(fresh.salt, sizeof(fresh.salt));
+    status = derive(lmdb, fresh.epoch, fresh.data_key_id, fresh.salt, &fresh.aead, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_aead_free(session->aead);
+    *session = fresh;
+    return SR_OK;
+}
+
+/* Store the salt in the transaction of the first sealed value. Each transaction repeats this until
+ * one has committed. */
+static int session_store(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
+{
+    struct sr_session *session = &lmdb->session;
+    uint8_t key_bytes[EPOCH_KEY_BYTES];
+    uint8_t value_bytes[EPOCH_VALUE_BYTES];
+    MDB_val key = {sizeof(key_bytes), key_bytes};
+    MDB_val value = {sizeof(value_bytes), value_bytes};
+    int status;
+
+    sr_put_u32(key_bytes, session->epoch);
+    memcpy(value_bytes, session->salt, SR_SALT_BYTES);
+    sr_put_u32(value_bytes + SR_SALT_BYTES, session->data_key_id);
+    status = mdb_put(txn, lmdb->epoch, &key, &value, 0);
+    if (status != 0) {
+        return sr_lmdb_failed(status, "write epoch", err);
+    }
+    session->stored_in = txn;
+    return SR_OK;
+}
+
+int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
+                     struct sr_bytes plain, struct sr_buf *out, struct sr_err *err)
+{
+    struct sr_session *session = &lmdb->session;
+    uint64_t counter;
+    uint8_t *encrypted;
+    int status = SR_OK;
+
+    if (session->aead == NULL || sr_aead_needs_rekey(session->aead) ||
+        session->data_key_id != sr_keyring_active_id(lmdb->keyring)) {
+        status = session_begin(lmdb, txn, err);
+    }
+    if (status == SR_OK && !session->committed && session->stored_in != txn) {
+        status = session_store(lmdb, txn, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    if (!session->is_randomized) {
+        sr_aead_randomize(session->aead);
+        session->is_randomized = true;
+    }
+    sr_count(&lmdb->encrypted, 1);
+    counter = sr_aead_next_counter(session->aead);
+    encrypted = sr_buf_extend(out, plain.size + SR_ENCRYPTED_OVERHEAD_BYTES);
+    sr_put_u32(encrypted, session->epoch | form_of(domain));
+    sr_put_u64(encrypted + 4, counter);
+    status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data,
+                             plain.size, encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
+    if (status != SR_OK) {
+        out->size -= plain.size + SR_ENCRYPTED_OVERHEAD_BYTES;
+    }
+    return status;
+}
+
+void sr_value_txn_end(struct sr_lmdb *lmdb, bool committed)
+{
+    struct sr_session *session = &lmdb->session;
+
+    if (committed && session->stored_in != NULL) {
+        session->committed = true;
+    }
+    session->stored_in = NULL;
+    session->is_randomized = false;
+}
+
+void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmdb)
+{
+    memset(decryptor, 0, sizeof(*decryptor));
+    decryptor->lmdb = lmdb;
+}
+
+void sr_decryptor_close(struct sr_decryptor *decryptor)
+{
+    for (size_t i = 0; i < SR_DECRYPTOR_SLOTS; i++) {
+        sr_aead_free(decryptor->slots[i].aead);
+    }
+    memset(decryptor, 0, sizeof(*decryptor));
+}
+
+/* The sealer of @epoch: from a slot, or derived from its salt. */
+static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t epoch,
+                          struct sr_aead **ret, struct sr_err *err)
+{
+    const struct sr_lmdb *lmdb = decryptor->lmdb;
+    size_t slot = epoch % SR_DECRYPTOR_SLOTS;
+    struct sr_aead *aead = decryptor->slots[slot].aead;
+    uint8_t key_bytes[EPOCH_KEY_BYTES];
+    MDB_val key = {sizeof(key_bytes), key_bytes};
+    MDB_val value;
+    int status;
+
+    if (aead != NULL && decryptor->slots[slot].epoch == epoch) {
+        *ret = aead;
+        return SR_OK;
+    }
+    sr_put_u32(key_bytes, epoch);
+    status = mdb_get(txn, lmdb->epoch, &key, &value);
+    if (status == MDB_NOTFOUND) {
+        return sr_err_set(err, SR_CORRUPT, "epoch %u is not known", (unsigned)epoch);
+    }
+    if (status != 0) {
+        return sr_lmdb_failed(status, "read epoch", err);
+    }
+    if (value.mv_size != EPOCH_VALUE_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "epoch %u: %zu bytes", (unsigned)epoch, value.mv_size);
+    }
+    const uint8_t *bytes = value.mv_data;
+    status = derive(lmdb, epoch, sr_get_u32(bytes + SR_SALT_BYTES), bytes, &aead, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_aead_free(decryptor->slots[slot].aead);
+    decryptor->slots[slot].aead = aead;
+    decryptor->slots[slot].epoch = epoch;
+    *ret = aead;
+    return SR_OK;
+}
+
+int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
+                     struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
+                     struct sr_err *err)
+{
+    struct sr_aead *aead = NULL;
+
+    if (encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "a box of %zu bytes", encrypted.size);
+    }
+    uint32_t epoch = sr_get_u32(encrypted.data) ^ form_of(domain);
+    uint64_t counter = sr_get_u64(encrypted.data + 4);
+    int status = decryptor_find(decryptor, txn, epoch, &aead, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    return sr_aead_decrypt(aead, domain, counter, aad.data, aad.size,
+                           encrypted.data + SR_ENCRYPTED_PREFIX_BYTES,
+                           encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES, out, err);
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Packs and unpacks both forms of a header.
+ */
+#include "storage/mvcc/lmdb/header.h"
+
+#include "base/check.h"
+
+#define TOMBSTONE_BIT UINT32_C(0x80000000)
+#define ENCRYPTED_BIT UINT32_C(0x40000000)
+
+static int invalid_header(int64_t revision, struct sr_err *err)
+{
+    return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible header", (long long)revision);
+}
+
+void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version)
+{
+    sr_check((version->value_size & (TOMBSTONE_BIT | ENCRYPTED_BIT)) == 0);
+    sr_put_u64(out, (uint64_t)version->create_revision);
+    sr_put_u64(out + 8, (uint64_t)version->version);
+    sr_put_u64(out + 16, (uint64_t)version->lease);
+    sr_put_u32(out + 24, version->sub);
+    sr_put_u32(out + 28, version->value_size | (version->tombstone ? TOMBSTONE_BIT : 0) |
+                             (version->encrypted ? ENCRYPTED_BIT : 0));
+}
+
+int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
+                     struct sr_version *ret_version, struct sr_err *err)
+{
+    uint32_t size = sr_get_u32(in + 28);
+    struct sr_version version = {
+        .create_revision = (int64_t)sr_get_u64(in),
+        .mod_revision = revision,
+        .version = (int64_t)sr_get_u64(in + 8),
+        .lease = (int64_t)sr_get_u64(in + 16),
+        .sub = sr_get_u32(in + 24),
+        .value_size = size & ~(TOMBSTONE_BIT | ENCRYPTED_BIT),
+        .encrypted = (size & ENCRYPTED_BIT) != 0,
+        .tombstone = (size & TOMBSTONE_BIT) != 0,
+    };
+
+    if (version.create_revision < 0 || version.create_revision > revision || version.version < 0 ||
+        (version.encrypted && (version.tombstone || version.version == 0))) {
+        return invalid_header(revision, err);
+    }
+    *ret_version = version;
+    return SR_OK;
+}
+
+/* What index and record have in common. Returns its end. One bit marks both a tombstone, whose
+ * version is 0, and a sealed value, whose version is not. */
+static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
+{
+    out = sr_put_varint(out, (uint64_t)(version->mod_revision - version->create_revision));
+    out = sr_put_varint(out, (uint64_t)version->version << 1 |
+                                 (version->tombstone || version->encrypted));
+    return sr_put_varint(out, (uint64_t)version->lease);
+}
+
+static void unpack_short(struct sr_reader *reader, struct sr_version *version)
+{
+    uint64_t age = sr_read_varint(reader);
+    uint64_t number = sr_read_varint(reader);
+
+    reader->failed = reader->failed || age > (uint64_t)version->mod_revision;
+    version->create_revision = (int64_t)((uint64_t)version->mod_revision - age);
+    version->version = (int64_t)(number >> 1);
+    version->tombstone = number == 1;
+    version->encrypted = number > 1 && (number & 1) != 0;
+    version->lease = (int64_t)sr_read_varint(reader);
+}
+
+static int check_end(const struct sr_reader *reader, int64_t revision, struct sr_err *err)
+{
+    return reader->failed || reader->offset != reader->size ? invalid_header(revision, err) : SR_OK;
+}
+
+size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
+                            const struct sr_version *version)
+{
+    if (!is_short) {
+        sr_header_pack(out, version);
+        return SR_HEADER_BYTES;
+    }
+    uint8_t *end = sr_put_varint(pack_short(out, version), version->sub);
+    sr_put_u32(end, version->value_size); /* a varint would reveal more than the padded record */
+    return (size_t)(end + 4 - out);
+}
+
+size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
+                             const struct sr_version *version)
+{
+    if (!is_short) {
+        return sr_header_pack_index(out, false, version);
+    }
+    uint8_t *last = pack_short(out, version);
+    *last = (uint8_t)(last + 1 - out);
+    return *last;
+}
+
+int sr_header_unpack_index(struct sr_bytes in, bool is_short, struct sr_version *version,
+                           struct sr_err *err)
+{
+    struct sr_reader reader = {.data = in.data, .size = in.size};
+
+    if (!is_short) {
+        return in.size == SR_HEADER_BYTES
+                   ? sr_header_unpack(in.data, version->mod_revision, version, err)
+                   : invalid_header(version->mod_revision, err);
+    }
+    unpack_short(&reader, version);
+    version->sub = (uint32_t)sr_read_varint(&reader);
+    version->value_size = sr_read_u32(&reader);
+    return check_end(&reader, version->mod_revision, err);
+}
+
+int sr_header_unpack_record(struct sr_bytes in, bool is_short, struct sr_version *version,
+                            struct sr_err *err)
+{
+    size_t size = is_short && in.size > 0 ? in.data[in.size - 1] : SR_HEADER_BYTES;
+    int64_t revision = version->mod_revision;
+    uint32_t sub = version->sub;
+
+    if (size == 0 || size > in.size) {
+        return invalid_header(revision, err);
+    }
+    if (!is_short) {
+        int status = sr_header_unpack(in.data + in.size - size, revision, version, err);
+        return status == SR_OK && (version->sub != sub || version->value_size != in.size - size)
+                   ? invalid_header(revision, err)
+                   : status;
+    }
+    struct sr_reader reader = {.data = in.data + in.size - size, .size = size - 1};
+    unpack_short(&reader, version);
+    version->value_size = (uint32_t)(in.size - size);
+    return check_end(&reader, revision, err);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The header of a version, in the clear: all that is known of it but name, revision and value.
+ *
+ *   long   create revision u64, version u64, lease u64, sub u32, value size u32 with the tombstone
+ *          in the highest bit; big-endian
+ *   short  varints: revision less create revision, twice the version plus the tombstone, lease.
+ *          In the index, sub and value size (u32) follow. A record knows these: there a byte
+ * follows with the size of the header, which is at the end.
+ */
+#ifndef SR_STORAGE_MVCC_LMDB_HEADER_H
+#define SR_STORAGE_MVCC_LMDB_HEADER_H
+
+#include "storage/mvcc/mvcc.h"
+
+#define SR_HEADER_BYTES     32
+#define SR_ANY_HEADER_BYTES 40 /* room for each form */
+
+/* The long form. */
+void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version);
+/* SR_CORRUPT when it is not a header that sr_header_pack makes. */
+int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
+                     struct sr_version *ret_version, struct sr_err *err);
+
+/* The header for the index, and for the end of a record. Both return its size. */
+size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
+                            const struct sr_version *version);
+size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
+                             const struct sr_version *version);
+/* Complete @version, which has its revision, from the header @in. SR_CORRUPT. */
+int sr_header_unpack_index(struct sr_bytes in, bool is_short, struct sr_version *version,
+                           struct sr_err *err);
+/* Complete @version, which has its revision and sub, from @in: value and header. SR_CORRUPT. */
+int sr_header_unpack_record(struct sr_bytes in, bool is_short, struct sr_version *version,
+                            struct sr_err *err);
+
+#endif

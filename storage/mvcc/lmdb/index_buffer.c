@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Filling the index buffer and writing it to the index. Each flush writes only a slice, so that no
+ * transaction takes much longer than the others.
+ */
+#include "storage/mvcc/lmdb/index_buffer.h"
+
+#include "base/check.h"
+#include "storage/mvcc/event.h"
+#include "storage/mvcc/lmdb/links.h"
+#include "storage/mvcc/store_internal.h"
+
+/* How many leaf pages of the index one transaction should change at most. LMDB holds them in memory
+ * until the commit: 8 MiB. */
+#define BATCH_LEAVES ((size_t)2048)
+
+static size_t entries_of(const struct sr_memtable *memtable)
+{
+    return atomic_load_explicit(&memtable->entries, memory_order_relaxed);
+}
+
+/* What an entry counts toward SR_INDEX_BUFFER_VALUE_BYTES_MAX. The bound on entries does not limit
+ * the memory of long keys, nor the pages that their links change: so they count several times. */
+static size_t cost_of(size_t key_size, const struct sr_version *version)
+{
+    return version->value_size + (key_size > SR_SHORT_NAME_BYTES_MAX ? 4 * key_size : 0);
+}
+
+/* ---- Open ---- */
+
+static int load_headers(struct sr_store *store, struct sr_event_reader *reader, struct sr_err *err)
+{
+    int64_t last = store->durable.revision;
+    int64_t revision = store->index_buffer.indexed + 1;
+    struct sr_event event;
+    uint32_t sub = 0;
+
+    for (;;) {
+        int status = sr_event_read(reader, revision, sub, &event, err);
+        if (status != SR_OK) {
+            return status == SR_NOT_FOUND ? SR_OK : status;
+        }
+        revision = event.version.mod_revision;
+        sub = event.version.sub + 1;
+        if (revision > last) {
+            return sr_err_set(err, SR_CORRUPT, "log: revision %lld is beyond the last one, %lld",
+                              (long long)revision, (long long)last);
+        }
+        sr_memtable_add_header(store->index_buffer.filling, event.key, &event.version);
+        store->index_buffer.filling_value_bytes += cost_of(event.key.size, &event.version);
+    }
+}
+
+int sr_index_buffer_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    sr_check(store->index_buffer.filling == NULL); /* only once */
+    struct sr_event_reader reader = {.decryptor = &store->decryptor};
+    int status = mdb_cursor_open(txn, store->lmdb.log, &reader.cursor);
+
+    if (status != 0) {
+        return sr_lmdb_failed(status, "read log", err);
+    }
+    store->index_buffer.filling = sr_memtable_new(store->hash_key);
+    store->index_buffer.rebuilt = store->durable.revision;
+    status = load_headers(store, &reader, err);
+    mdb_cursor_close(reader.cursor);
+    sr_event_reader_close(&reader);
+    return status;
+}
+
+void sr_index_buffer_close(struct sr_index_buffer *index_buffer)
+{
+    sr_memtable_unref(index_buffer->filling);
+    sr_memtable_unref(index_buffer->flushing);
+    *index_buffer = (struct sr_index_buffer){0};
+}
+
+/* ---- Gather ---- */
+
+static bool at_limit(const struct sr_store *store)
+{
+    const struct sr_index_buffer *index_buffer = &store->index_buffer;
+
+    return entries_of(index_buffer->filling) >= store->options.index_buffer_entries_max ||
+           index_buffer->filling_value_bytes >= SR_INDEX_BUFFER_VALUE_BYTES_MAX;
+}
+
+bool sr_index_buffer_is_full(const struct sr_store *store)
+{
+    return store->index_buffer.flushing != NULL && at_limit(store);
+}
+
+bool sr_index_buffer_is_lagging(const struct sr_store *store)
+{
+    const struct sr_index_buffer *index_buffer = &store->index_buffer;
+
+    return index_buffer->flushing != NULL && store->idx_leaves > BATCH_LEAVES &&
+           index_buffer->flushed < entries_of(index_buffer->filling) / 2 * 3;
+}
+
+void sr_index_buffer_fill(struct sr_store *store, const struct sr_memtable *memtable)
+{
+    const struct sr_memtable_entry *entry = sr_memtable_log(memtable, 0, 0);
+
+    sr_memtable_add_headers(store->index_buffer.filling, memtable);
+    for (; entry != NULL; entry = sr_memtable_log_next(entry)) {
+        store->index_buffer.filling_value_bytes += cost_of(entry->key_size, &entry->version);
+    }
+}
+
+size_t sr_index_buffer_count(const struct sr_index_buffer *index_buffer)
+{
+    size_t count = entries_of(index_buffer->filling);
+
+    if (index_buffer->flushing != NULL) {
+        count += entries_of(index_buffer->flushing) - index_buffer->flushed;
+    }
+    return count;
+}
+
+/* ---- Flush ---- */
+
+static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf *scratch,
+                      const struct sr_memtable_entry *entry, struct sr_err *err)
+{
+    struct sr_lmdb *lmdb = &store->lmdb;
+    int64_t revision = entry->version.mod_revision;
+    struct sr_idx_key idx_key;
+    MDB_val key;
+    MDB_val data;
+    int status;
+
+    sr_buf_clear(scratch);
+    idx_key.encrypted_name_size =
+        sr_name_encrypt_links(lmdb->codec, sr_memtable_key(entry), scratch, idx_key.bytes);
+    sr_idx_key_set_revision(&idx_key, revision);
+    status = sr_links_add(lmdb, cursor, (struct sr_bytes){scratch->data, scratch->size}, err);
+    if (status == SR_OK) {
+        status = sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
+                                   (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
+                                   &entry->version, scratch, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    key = sr_idx_key_val(&idx_key);
+    data = (MDB_val){scratch->size, scratch->data};
+    /* Each version is written once. If it is there already, the applied index cannot be trusted.
+     * The exception is what an interrupted flush before a restart may have left. */
+    unsigned flags = revision <= store->index_buffer.rebuilt ? 0 : MDB_NOOVERWRITE;
+    status = mdb_cursor_put(cursor, &key, &data, flags);
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
+}
+
+/* How many entries of @flushing go with @memtable, so that it is gone before `filling` is half
+ * full, by either of its bounds. */
+static size_t proportional_batch(const struct sr_memtable *flushing,
+                                 const struct sr_memtable *memtable)
+{
+    size_t by_bytes =
+        entries_of(flushing) * atomic_load(&memtable->bytes) / SR_INDEX_BUFFER_VALUE_BYTES_MAX;
+
+    return 2 * (entries_of(memtable) > by_bytes ? entries_of(memtable) : by_bytes);
+}
+
+/* How many entries to write in one slice, so that it changes about BATCH_LEAVES leaf pages. Each
+ * entry is assumed to change a page of its own until there are more entries than pages. A slice is
+ * never more than a quarter of the buffer's bound. Beside new versions it only keeps pace: a few
+ * puts do not wait for all that many left behind. */
+static size_t batch_entries(const struct sr_store *store, const struct sr_memtable *flushing,
+                            const struct sr_memtable *memtable)
+{
+    size_t leaves = store->idx_leaves;
+    size_t entries = entries_of(flushing);
+    size_t batch = BATCH_LEAVES * (entries > leaves && leaves > 0 ? entries / leaves : 1);
+    size_t max_entries = store->options.index_buffer_entries_max / 4 + 1;
+
+    if (memtable != NULL && entries_of(memtable) > 0 &&
+        proportional_batch(flushing, memtable) < max_entries) {
+        max_entries = proportional_batch(flushing, memtable);
+    }
+    return batch < max_entries ? batch : max_entries;
+}
+
+/* LMDB splits a page in the middle, so new names in ascending order would leave every page half
+ * empty. Three of five go first, and the others then fill those pages to five sixths. */
+static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index_buffer *after,
+                     size_t max_entries, struct sr_err *err)
+{
+    const struct sr_memtable_entry *first = after->next;
+    struct sr_buf scratch = {0};
+    size_t count = 0;
+    int status = SR_OK;
+
+    for (size_t round = 0; round < 2; round++) {
+        struct sr_memtable_cursor later;
+        sr_memtable_seek(&later, after->flushing, sr_memtable_key(first), true);
+        after->next = first;
+        for (count = 0; status == SR_OK && count < max_entries && after->next != NULL; count++) {
+            const struct sr_memtable_entry *entry = after->next;
+            after->next = entry->older != NULL ? entry->older : sr_memtable_next(&later, INT64_MAX);
+            sr_memtable_prefetch(after->next);
+            if (count % 5 % 2 == round) {
+                status = put_header(store, cursor, &scratch, entry, err);
+            }
+        }
+    }
+    after->flushed += count;
+    sr_buf_close(&scratch);
+    return status;
+}
+
+int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
+                          struct sr_index_buffer *after, struct sr_err *err)
+{
+    sr_check(after != &store->index_buffer); /* a copy: the transaction may fail */
+    MDB_cursor *cursor;
+    int status;
+
+    if (after->flushing == NULL) {
+        return SR_OK;
+    }
+    status = mdb_cursor_open(txn, store->lmdb.idx, &cursor);
+    if (status != 0) {
+        return sr_lmdb_failed(status, "write index", err);
+    }
+    status = put_batch(store, cursor, after, batch_entries(store, after->flushing, memtable), err);
+    if (after->next == NULL) {
+        after->indexed = after->flushing->state.revision;
+    }
+    mdb_cursor_close(cursor);
+    return status;
+}
+
+struct sr_memtable *sr_index_buffer_rotate(struct sr_store *store,
+                                           const struct sr_index_buffer *after, bool force)
+{
+    struct sr_index_buffer *index_buffer = &store->index_buffer;
+    struct sr_memtable *done = NULL;
+
+    sr_check(after->flushing == index_buffer->flushing && after->indexed >= index_buffer->indexed);
+    index_buffer->next = after->next;
+    index_buffer->flushed = after->flushed;
+    index_buffer->indexed = after->indexed;
+    if (index_buffer->flushing != NULL && index_buffer->next == NULL) {
+        done = index_buffer->flushing;
+        index_buffer->flushing = NULL;
+    }
+    if (index_buffer->flushing != NULL || (!force && !at_limit(store))) {
+        return done;
+    }
+    if (entries_of(index_buffer->filling) == 0) {
+        index_buffer->indexed = store->durable.revision;
+        return done;
+    }
+    index_buffer->flushing = index_buffer->filling;
+    index_buffer->flushing->state = store->durable;
+    struct sr_memtable_cursor all;
+    sr_memtable_seek(&all, index_buffer->flushing, (struct sr_bytes){0}, false);
+    index_buffer->next = sr_memtable_next(&all, INT64_MAX);
+    index_buffer->flushed = 0;
+    index_buffer->filling = sr_memtable_new(store->hash_key);
+    index_buffer->filling_value_bytes = 0;
+    return done;
+}

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes, deletes, and checks the rows of links. Writing and deleting begin at a key's last link
+ * and stop early: if a link exists, so do all links before it.
+ */
+#include "storage/mvcc/lmdb/links.h"
+
+/* Set @row to the key of the link that ends at offset @end of @links. */
+static MDB_val row_of(struct sr_idx_key *row, struct sr_bytes links, size_t end)
+{
+    memcpy(row->bytes, links.data + end - SR_LINK_BYTES, SR_LINK_BYTES);
+    row->encrypted_name_size = SR_LINK_BYTES;
+    sr_idx_key_set_revision(row, SR_LINK_REVISION);
+    return sr_idx_key_val(row);
+}
+
+static int lookup_failed(int code, struct sr_err *err)
+{
+    return code == MDB_NOTFOUND ? sr_err_set(err, SR_CORRUPT, "index: a long key lacks a link")
+                                : sr_lmdb_failed(code, "read index", err);
+}
+
+static int put_link(struct sr_lmdb *lmdb, MDB_cursor *cursor, MDB_val key, struct sr_err *err)
+{
+    static const struct sr_version version = {.mod_revision = SR_LINK_REVISION, .tombstone = true};
+    struct sr_buf header = {0};
+    int status =
+        sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
+                          (struct sr_bytes){key.mv_data, SR_LINK_BYTES}, &version, &header, err);
+
+    if (status == SR_OK) {
+        MDB_val value = {header.size, header.data};
+        lmdb->digests.sums[SR_DIGEST_LINKS] += sr_table_digest_link(&lmdb->digests, key);
+        lmdb->digests.sums[SR_DIGEST_LINK_COUNT]++;
+        int code = mdb_cursor_put(cursor, &key, &value, MDB_NOOVERWRITE);
+        status = code == 0 ? SR_OK : sr_lmdb_failed(code, "write index", err);
+    }
+    sr_buf_close(&header);
+    return status;
+}
+
+int sr_links_add(struct sr_lmdb *lmdb, MDB_cursor *cursor, struct sr_bytes links,
+                 struct sr_err *err)
+{
+    int status = SR_OK;
+
+    for (size_t end = links.size; status == SR_OK && end > 0; end -= SR_LINK_BYTES) {
+        struct sr_idx_key row;
+        MDB_val key = row_of(&row, links, end);
+        MDB_val value;
+        int code = mdb_cursor_get(cursor, &key, &value, MDB_SET);
+        if (code != MDB_NOTFOUND) {
+            return code == 0 ? SR_OK : lookup_failed(code, err);
+        }
+        status = put_link(lmdb, cursor, key, err);
+    }
+    return status;
+}
+
+/* SR_OK if the group of @link has a row; SR_NOT_FOUND, without @err, if it is empty. */
+static int find_group(struct sr_decryptor *decryptor, MDB_cursor *cursor, const uint8_t *link,
+                      struct sr_err *err)
+{
+    struct sr_idx_key group = {.encrypted_name_size = SR_GROUP_BYTES};
+    struct sr_version version;
+    MDB_val value;
+
+    sr_name_group(decryptor->lmdb->codec, link, group.bytes);
+    sr_idx_key_set_first(&group);
+    MDB_val key = sr_idx_key_val(&group);
+    int code = mdb_cursor_get(cursor, &key, &value, MDB_SET_RANGE);
+    if (code != 0) {
+        return code == MDB_NOTFOUND ? SR_NOT_FOUND : lookup_failed(code, err);
+    }
+    int status = sr_idx_entry_decrypt(decryptor, mdb_cursor_txn(cursor), key, value, &version, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    return key.mv_size > SR_GROUP_BYTES && memcmp(key.mv_data, group.bytes, SR_GROUP_BYTES) == 0
+               ? SR_OK
+               : SR_NOT_FOUND;
+}
+
+int sr_links_prune(struct sr_lmdb *lmdb, struct sr_decryptor *decryptor, MDB_cursor *cursor,
+                   struct sr_bytes links, struct sr_err *err)
+{
+    for (size_t end = links.size; end > 0; end -= SR_LINK_BYTES) {
+        struct sr_idx_key row;
+        MDB_val key = row_of(&row, links, end);
+        MDB_val value;
+        int status = find_group(decryptor, cursor, row.bytes, err);
+        if (status != SR_NOT_FOUND) {
+            return status;
+        }
+        int code = mdb_cursor_get(cursor, &key, &value, MDB_SET);
+        if (code != 0) {
+            return lookup_failed(code, err);
+        }
+        lmdb->digests.sums[SR_DIGEST_LINKS] -= sr_table_digest_link(&lmdb->digests, key);
+        lmdb->digests.sums[SR_DIGEST_LINK_COUNT]--;
+        code = mdb_cursor_del(cursor, 0);
+        if (code != 0) {
+            return sr_lmdb_failed(code, "compaction: remove link", err);
+        }
+    }
+    return SR_OK;
+}
+
+int sr_links_verify(const struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes links,
+                    struct sr_err *err)
+{
+    sr_lmdb_enter(lmdb);
+    for (size_t end = links.size; end > 0; end -= SR_LINK_BYTES) {
+        struct sr_idx_key row;
+        MDB_val key = row_of(&row, links, end);
+        MDB_val value;
+        int code = mdb_get(txn, lmdb->idx, &key, &value);
+        if (code != 0) {
+            return lookup_failed(code, err);
+        }
+    }
+    return SR_OK;
+}

@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Opening the environment, in the order in which trust is built:
+ *
+ *   1. "format" is in the clear. It says whose file this is, and which data key encrypts the names.
+ *   2. "check" is sealed. It proves that the keyring has the right key and "format" is unchanged.
+ *   3. Only then is the index opened, as its order depends on the key.
+ */
+#include "storage/mvcc/lmdb/lmdb.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/lmdb/lmdb_format.h"
+#include "storage/mvcc/lmdb/pages.h"
+
+#define TABLES_MAX     16
+#define MAP_BYTES      ((size_t)1 << 40)
+#define MAP_BYTES_ASAN ((size_t)1 << 34)
+#define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, spare */
+
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define MAP_BYTES_DEFAULT MAP_BYTES_ASAN
+#else
+#define MAP_BYTES_DEFAULT MAP_BYTES
+#endif
+
+_Static_assert(MDB_VERSION_MAJOR == 0 && MDB_VERSION_MINOR == 9,
+               "Strongroom needs LMDB 0.9: pages.h reads its file format");
+
+static _Thread_local const struct sr_name_cipher *thread_codec;
+
+void sr_lmdb_enter(const struct sr_lmdb *lmdb)
+{
+    thread_codec = lmdb->codec;
+}
+
+/* A binary search in a page would wait for memory at each step. LMDB tells nobody that it enters a
+ * page, but the comparator sees it. */
+static void prefetch_page(const uint8_t *inside)
+{
+    static _Thread_local uintptr_t last;
+
+    if ((uintptr_t)inside / SR_PREFETCH_BYTES != last) {
+        last = (uintptr_t)inside / SR_PREFETCH_BYTES;
+        sr_prefetch_page(inside - (uintptr_t)inside % SR_PREFETCH_BYTES);
+    }
+}
+
+static int idx_compare(const MDB_val *a, const MDB_val *b)
+{
+    prefetch_page(b->mv_data);
+    sr_check(thread_codec != NULL); /* sr_lmdb_enter was not called */
+    return sr_name_compare(thread_codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
+}
+
+/* The order is LMDB's own, that of bytes. */
+static int log_compare(const MDB_val *a, const MDB_val *b)
+{
+    prefetch_page(b->mv_data);
+    if (a->mv_size >= 8 && b->mv_size >= 8 && sr_get_u64(a->mv_data) != sr_get_u64(b->mv_data)) {
+        return sr_get_u64(a->mv_data) < sr_get_u64(b->mv_data) ? -1 : 1;
+    }
+    return sr_bytes_compare((struct sr_bytes){a->mv_data, a->mv_size},
+                            (struct sr_bytes){b->mv_data, b->mv_size});
+}
+
+int sr_lmdb_failed(int code, const char *what, struct sr_err *err)
+{
+    sr_check(code != 0);
+    switch (code) {
+    case MDB_MAP_FULL:
+        return sr_err_set(err, SR_NO_SPACE, "%s: %s", what, mdb_strerror(code));
+    case MDB_CORRUPTED:
+    case MDB_PAGE_NOTFOUND:
+    case MDB_PANIC:
+    case MDB_INVALID:
+    case MDB_CURSOR_FULL:
+    case MDB_KEYEXIST:
+    case MDB_NOTFOUND:
+    case MDB_INCOMPATIBLE:
+        return sr_err_set(err, SR_CORRUPT, "%s: %s", what, mdb_strerror(code));
+    case MDB_VERSION_MISMATCH:
+        return sr_err_set(err, SR_FORMAT, "%s: %s", what, mdb_strerror(code));
+    case MDB_READERS_FULL:
+        return sr_err_set(err, SR_LIMIT, "%s: %s", what, mdb_strerror(code));
+    default:
+        /* LMDB's own codes are negative. The ones that remain here mean that it was used
+         * wrongly. */
+        return code < 0 ? sr_err_set(err, SR_INTERNAL, "%s: %s", what, mdb_strerror(code))
+                        : sr_err_errno(err, SR_IO, code, "%s", what);
+    }
+}
+
+/* Open the tables; @flags is MDB_CREATE or 0. */
+static int open_tables(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
+{
+    int status = mdb_dbi_open(txn, "meta", flags, &lmdb->meta);
+
+    if (status == 0) {
+        status = mdb_dbi_open(txn, "epoch", flags, &lmdb->epoch);
+    }
+    if (status == 0) {
+        status = mdb_dbi_open(txn, "log", flags, &lmdb->log);
+    }
+    if (status == 0) {
+        status = mdb_set_compare(txn, lmdb->log, log_compare);
+    }
+    if (status == 0) {
+        status = mdb_dbi_open(txn, "request", flags, &lmdb->request);
+    }
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "open tables", err);
+}
+
+int sr_audit_table_open(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
+{
+    int code = mdb_dbi_open(txn, "audit", flags, &lmdb->audit);
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "open the audit log", err);
+}
+
+int sr_lmdb_open_leases(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
+{
+    int status = mdb_dbi_open(txn, "lease", flags, &lmdb->lease);
+
+    if (status == 0) {
+        status = mdb_dbi_open(txn, "attached", flags, &lmdb->attached);
+    }
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "open tables of leases", err);
+}
+
+/* The codec must exist, as LMDB compares names from now on. */
+static int open_idx(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
+{
+    int status = mdb_dbi_open(txn, "idx", flags, &lmdb->idx);
+
+    if (status == 0) {
+        status = mdb_set_compare(txn, lmdb->idx, idx_compare);
+    }
+    sr_lmdb_enter(lmdb);
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "open index", err);
+}
+
+/* The tables of a file, which is new if @empty. The one of the keys comes last: its order depends
+ * on the name key, so that has to be right. */
+static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
+                        bool empty, struct sr_err *err)
+{
+    unsigned flags = empty ? MDB_CREATE : 0;
+    uint32_t features = 0;
+    uint32_t data_key_id = 0;
+    int status = open_tables(lmdb, txn, flags, err);
+
+    if (status == SR_OK) {
+        status = empty ? sr_lmdb_format_write(lmdb, txn, options, &data_key_id, err)
+                       : sr_lmdb_format_check(lmdb, txn, options, &features, &data_key_id, err);
+    }
+    if (status == SR_OK && (features & SR_STORE_AUDIT) != 0) {
+        status = sr_audit_table_open(lmdb, txn, 0, err);
+        atomic_store(&lmdb->has_audit, true);
+    }
+    if (status == SR_OK && (features & SR_STORE_LEASES) != 0) {
+        status = sr_lmdb_open_leases(lmdb, txn, 0, err);
+        atomic_store(&lmdb->has_leases, true);
+    }
+    if (status == SR_OK) {
+        lmdb->names_data_key_id = data_key_id;
+        status = sr_name_cipher_new(options->keyring, data_key_id, &lmdb->codec, err);
+    }
+    if (status == SR_NOT_FOUND) {
+        status = sr_err_set(err, SR_KEY, "the keyring does not have the data key of the names");
+    }
+    return status == SR_OK ? open_idx(lmdb, txn, flags, err) : status;
+}
+
+/* LMDB syncs its file but not the directory that names it. */
+static int sync_dir(const char *dir, struct sr_err *err)
+{
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int status = SR_OK;
+
+    if (fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "open %s", dir);
+    }
+    if (fsync(fd) != 0) {
+        status = sr_err_errno(err, SR_IO, errno, "sync %s", dir);
+    }
+    (void)close(fd);
+    return status;
+}
+
+/* Every reader writes to LMDB's lock file, which is mapped. On a disk that does not respond, each
+ * new reader would block. So the lock file is replaced by a file in memory. No other process needs
+ * it, since only one process at a time uses a data directory, and that is enforced elsewhere. */
+static int open_locked(const struct sr_store_options *options, struct sr_lmdb *lmdb)
+{
+    char lock[PATH_MAX];
+    char memory[32];
+    int fd = memfd_create("lock.mdb", MFD_CLOEXEC);
+    int status = 0;
+
+    if (fd < 0) {
+        return errno;
+    }
+    (void)snprintf(memory, sizeof(memory), "/proc/self/fd/%d", fd);
+    if (snprintf(lock, sizeof(lock), "%s/lock.mdb", options->dir) >= PATH_MAX) {
+        status = ENAMETOOLONG;
+    } else if ((unlink(lock) != 0 && errno != ENOENT) || symlink(memory, lock) != 0) {
+        status = errno;
+    } else {
+        status = mdb_env_open(lmdb->env, options->dir, MDB_NOTLS | MDB_NORDAHEAD, 0600);
+        (void)unlink(lock);
+    }
+    (void)close(fd); /* LMDB has opened its own */
+    return status;
+}
+
+static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb,
+                    struct sr_err *err)
+{
+    size_t map_bytes = options->map_bytes != 0 ? options->map_bytes : MAP_BYTES_DEFAULT;
+    int status = mdb_env_create(&lmdb->env);
+
+    if (status == 0) {
+        status = mdb_env_set_mapsize(lmdb->env, map_bytes);
+    }
+    if (status == 0) {
+        status = mdb_env_set_maxdbs(lmdb->env, TABLES_MAX);
+    }
+    if (status == 0) {
+        status = mdb_env_set_maxreaders(lmdb->env, READERS_MAX);
+    }
+    if (status == 0) {
+        status = options->is_read_only
+                     ? mdb_env_open(lmdb->env, options->dir,
+                                    MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD, 0600)
+                     : open_locked(options, lmdb);
+    }
+    if (status != 0) {
+        return sr_lmdb_failed(status, "open database", err);
+    }
+    /* Our longest key must fit. Every build of LMDB allows 511 bytes, except custom ones. */
+    if (mdb_env_get_maxkeysize(lmdb->env) < SR_ENCRYPTED_NAME_BYTES_MAX + 8) {
+        return sr_err_set(err, SR_INTERNAL, "this LMDB takes keys of %d bytes only",
+                          mdb_env_get_maxkeysize(lmdb->env));
+    }
+    return SR_OK;
+}
+
+/* Whether nothing was ever committed to the file. */
+static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_err *err)
+{
+    MDB_stat stat;
+    int status = mdb_env_stat(lmdb->env, &stat);
+
+    if (status != 0) {
+        return sr_lmdb_failed(status, "open database", err);
+    }
+    lmdb->page_bytes = stat.ms_psize;
+    *ret = stat.ms_entries == 0;
+    return *ret && must_exist ? sr_err_set(err, SR_CORRUPT, "the database has lost its content")
+                              : SR_OK;
+}
+
+/* Check the file before LMDB reads it. */
+static int check_pages(const struct sr_store_options *options, bool *ret_fully_checked,
+                       struct sr_err *err)
+{
+    char path[PATH_MAX];
+    int major = 0;
+    int minor = 0;
+
+    (void)mdb_version(&major, &minor, NULL);
+    if (major != MDB_VERSION_MAJOR || minor != MDB_VERSION_MINOR) {
+        return sr_err_set(err, SR_FORMAT,
+                          "LMDB %d.%d is not supported: its file format is not that of LMDB 0.9",
+                          major, minor);
+    }
+    if (snprintf(path, PATH_MAX, "%s/data.mdb", options->dir) >= PATH_MAX) {
+        return sr_err_set(err, SR_INVALID, "path is too long");
+    }
+    return sr_pages_check_start(path, "idx", options->check_bytes_max, ret_fully_checked, err);
+}
+
+int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial,
+                 struct sr_lmdb *ret, struct sr_err *err)
+{
+    struct sr_lmdb lmdb = {.keyring = options->keyring};
+    MDB_txn *txn = NULL;
+    bool empty = false;
+    int status = check_pages(options, &lmdb.fully_checked, err);
+
+    if (status == SR_OK) {
+        status = open_env(options, &lmdb, err);
+    }
+    if (status == SR_OK) {
+        status = is_empty(&lmdb, options->must_exist, &empty, err);
+    }
+    if (status != SR_OK) {
+        goto out;
+    }
+    status = mdb_txn_begin(lmdb.env, NULL, empty ? 0 : MDB_RDONLY, &txn);
+    if (status != 0) {
+        status = sr_lmdb_failed(status, "open database", err);
+        goto out;
+    }
+    if (empty) {
+        sr_random_bytes(lmdb.digests.key, sizeof(lmdb.digests.key));
+    }
+    status = open_content(&lmdb, txn, options, empty, err);
+    if (status == SR_OK && empty) {
+        status = sr_meta_put_state(&lmdb, txn, initial, err);
+    }
+    if (status != SR_OK) {
+        goto out;
+    }
+    status = mdb_txn_commit(txn);
+    txn = NULL;
+    if (status != 0) {
+        status = sr_lmdb_failed(status, "create database", err);
+        goto out;
+    }
+    sr_value_txn_end(&lmdb, true);
+    if (empty) {
+        status = sync_dir(options->dir, err);
+    }
+out:
+    if (txn != NULL) {
+        mdb_txn_abort(txn);
+    }
+    if (status != SR_OK) {
+        sr_lmdb_close(&lmdb);
+    } else {
+        *ret = lmdb;
+    }
+    return status;
+}
+
+void sr_lmdb_close(struct sr_lmdb *lmdb)
+{
+    if (lmdb->env != NULL) {
+        mdb_env_close(lmdb->env);
+    }
+    if (thread_codec == lmdb->codec) {
+        thread_codec = NULL;
+    }
+    sr_name_cipher_free(lmdb->codec);
+    sr_aead_free(lmdb->session.aead);
+    memset(lmdb, 0, sizeof(*lmdb));
+}

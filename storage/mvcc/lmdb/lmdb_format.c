@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes and checks the two values. What "format" says is not trusted before "check" has proved it.
+ */
+#include "storage/mvcc/lmdb/lmdb_format.h"
+
+#include <string.h>
+
+#define FORMAT_BYTES       36
+#define FORMAT_FEATURES_AT 12
+#define FORMAT_DATA_KEY_AT 32
+#define CHECK_AAD_PREFIX   "check"
+
+#define FEATURES_KNOWN     (SR_STORE_LEASES | SR_STORE_SHORT | SR_STORE_AUDIT | SR_STORE_SUBJECTS)
+
+static const uint8_t magic[4] = {'S', 'R', 'D', 'B'};
+
+static size_t check_aad(uint8_t out[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES],
+                        const uint8_t format[FORMAT_BYTES])
+{
+    memcpy(out, CHECK_AAD_PREFIX, sizeof(CHECK_AAD_PREFIX));
+    memcpy(out + sizeof(CHECK_AAD_PREFIX), format, FORMAT_BYTES);
+    return sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES;
+}
+
+static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FORMAT_BYTES],
+                      struct sr_err *err)
+{
+    uint8_t aad[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES];
+    struct sr_buf encrypted = {0};
+    int status = sr_meta_put(lmdb, txn, "format", (struct sr_bytes){format, FORMAT_BYTES}, err);
+
+    if (status == SR_OK) {
+        status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_META,
+                                  (struct sr_bytes){aad, check_aad(aad, format)},
+                                  (struct sr_bytes){0}, &encrypted, err);
+    }
+    if (status == SR_OK) {
+        status =
+            sr_meta_put(lmdb, txn, "check", (struct sr_bytes){encrypted.data, encrypted.size}, err);
+    }
+    sr_buf_close(&encrypted);
+    return status;
+}
+
+int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
+                         uint32_t *ret_data_key_id, struct sr_err *err)
+{
+    uint8_t format[FORMAT_BYTES];
+
+    *ret_data_key_id = sr_keyring_active_id(options->keyring);
+    memcpy(format, magic, sizeof(magic));
+    sr_put_u32(format + 4, SR_STORE_FORMAT);
+    sr_put_u32(format + 8, 0); /* compatible features: unknown ones may be ignored */
+    sr_put_u32(format + FORMAT_FEATURES_AT, 0); /* incompatible: unknown ones are refused */
+    sr_put_u64(format + 16, options->cluster_id);
+    sr_put_u64(format + 24, options->member_id);
+    sr_put_u32(format + FORMAT_DATA_KEY_AT, *ret_data_key_id);
+    return put_format(lmdb, txn, format, err);
+}
+
+int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, struct sr_err *err)
+{
+    uint8_t format[FORMAT_BYTES];
+    MDB_val value;
+    int status = sr_meta_get(lmdb, txn, "format", &value, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    if (value.mv_size != sizeof(format)) {
+        return sr_err_set(err, SR_CORRUPT, "meta: format has %zu bytes", value.mv_size);
+    }
+    memcpy(format, value.mv_data, sizeof(format));
+    if ((sr_get_u32(format + FORMAT_FEATURES_AT) & feature) != 0) {
+        return SR_OK;
+    }
+    sr_put_u32(format + FORMAT_FEATURES_AT, sr_get_u32(format + FORMAT_FEATURES_AT) | feature);
+    return put_format(lmdb, txn, format, err);
+}
+
+/* Whose file is this, and can we read it? */
+static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
+                        uint8_t ret_format[FORMAT_BYTES], struct sr_err *err)
+{
+    MDB_val value;
+    struct sr_reader reader;
+    uint32_t incompatible;
+    uint32_t number;
+    int status = sr_meta_get(lmdb, txn, "format", &value, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    if (value.mv_size < 8 || memcmp(value.mv_data, magic, sizeof(magic)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "meta: not a database of Strongroom");
+    }
+    reader = sr_reader_of(value.mv_data, value.mv_size);
+    (void)sr_read_u32(&reader);
+    number = sr_read_u32(&reader);
+    if (number != SR_STORE_FORMAT) {
+        return sr_err_set(err, SR_FORMAT, "database has format %u, this version knows %u",
+                          (unsigned)number, (unsigned)SR_STORE_FORMAT);
+    }
+    if (value.mv_size != FORMAT_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "meta: format has %zu bytes", value.mv_size);
+    }
+    (void)sr_read_u32(&reader); /* compatible features may be ignored; "check" covers them */
+    incompatible = sr_read_u32(&reader) & ~FEATURES_KNOWN;
+    if (incompatible != 0) {
+        return sr_err_set(err, SR_FORMAT,
+                          "database uses features %#x that this version does not know",
+                          (unsigned)incompatible);
+    }
+    if (sr_read_u64(&reader) != options->cluster_id) {
+        return sr_err_set(err, SR_REJECTED, "database belongs to another cluster");
+    }
+    if (sr_read_u64(&reader) != options->member_id) {
+        return sr_err_set(err, SR_REJECTED, "database belongs to another member");
+    }
+    memcpy(ret_format, value.mv_data, FORMAT_BYTES);
+    return SR_OK;
+}
+
+/* Check that the keyring is the one that the database was made with. */
+static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FORMAT_BYTES],
+                     struct sr_err *err)
+{
+    uint8_t aad[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES];
+    struct sr_decryptor decryptor;
+    uint8_t nothing[1];
+    MDB_val value;
+    int status = sr_meta_get(lmdb, txn, "check", &value, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    if (value.mv_size != SR_ENCRYPTED_OVERHEAD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "meta: check has %zu bytes", value.mv_size);
+    }
+    sr_decryptor_init(&decryptor, lmdb);
+    status = sr_value_decrypt(&decryptor, txn, SR_DOMAIN_META,
+                              (struct sr_bytes){aad, check_aad(aad, format)},
+                              (struct sr_bytes){value.mv_data, value.mv_size}, nothing, err);
+    sr_decryptor_close(&decryptor);
+    if (status == SR_CORRUPT) {
+        return sr_err_set(err, SR_KEY,
+                          "the keyring does not fit the database, or the "
+                          "database was altered");
+    }
+    return status;
+}
+
+int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
+                         uint32_t *ret_features, uint32_t *ret_data_key_id, struct sr_err *err)
+{
+    uint8_t format[FORMAT_BYTES];
+    int status = check_format(lmdb, txn, options, format, err);
+
+    if (status == SR_OK) {
+        status = check_key(lmdb, txn, format, err);
+    }
+    if (status == SR_OK) {
+        *ret_features = sr_get_u32(format + FORMAT_FEATURES_AT);
+        *ret_data_key_id = sr_get_u32(format + FORMAT_DATA_KEY_AT);
+    }
+    return status;
+}

@@ -1,0 +1,293 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Opens LMDB's file and reads its pages. It checks the two meta pages first, and marks every page
+ * that is read, so that no page is used twice.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/file.h"
+#include "storage/mvcc/lmdb/pages_impl.h"
+
+#define META_MAGIC    UINT32_C(0xBEEFC0DE)
+#define META_VERSION  1u
+#define META_BYTES    136u
+#define UNWRITTEN_MAX (UINT64_C(1) << 20)
+#define METAS         2u
+#define PAGE_SIZE_MIN 512u
+#define PAGE_SIZE_MAX 32768u
+
+struct meta {
+    uint32_t page_size;
+    uint64_t last_page;
+    uint64_t transaction;
+    struct sr_page_tree free;
+    struct sr_page_tree main;
+};
+
+static int read_at(const struct sr_page_file *file, uint64_t offset, void *out, size_t size,
+                   struct sr_err *err)
+{
+    int64_t got = sr_file_pread(file->fd, out, size, offset);
+
+    if (got < 0) {
+        return sr_err_errno(err, SR_IO, (int)-got, "read at %" PRIu64, offset);
+    }
+    if ((uint64_t)got != size) {
+        return sr_err_set(err, SR_CORRUPT, "cut off at %" PRIu64, offset + (uint64_t)got);
+    }
+    return SR_OK;
+}
+
+void sr_page_tree_read(const uint8_t bytes[TREE_BYTES], struct sr_page_tree *ret)
+{
+    *ret = (struct sr_page_tree){
+        .flags = sr_page_u16(bytes + 4),
+        .depth = sr_page_u16(bytes + 6),
+        .branch_pages = sr_page_u64(bytes + 8),
+        .leaf_pages = sr_page_u64(bytes + 16),
+        .overflow_pages = sr_page_u64(bytes + 24),
+        .entries = sr_page_u64(bytes + 32),
+        .root = sr_page_u64(bytes + 40),
+    };
+}
+
+/* ---- Metas ---- */
+
+static int read_meta(const struct sr_page_file *file, uint64_t page, uint64_t offset,
+                     struct meta *ret, struct sr_err *err)
+{
+    uint8_t bytes[PAGE_HEADER + META_BYTES];
+    const uint8_t *meta = bytes + PAGE_HEADER;
+    int status = read_at(file, offset, bytes, sizeof(bytes), err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    if (sr_page_u16(bytes + 10) != PAGE_META || sr_page_u64(bytes) != page ||
+        sr_page_u32(meta) != META_MAGIC) {
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is no meta page", page);
+    }
+    if (sr_page_u32(meta + 4) != META_VERSION) {
+        return sr_err_set(err, SR_FORMAT, "format %u of LMDB", sr_page_u32(meta + 4));
+    }
+    ret->page_size = sr_page_u32(meta + 24);
+    sr_page_tree_read(meta + 24, &ret->free);
+    sr_page_tree_read(meta + 24 + TREE_BYTES, &ret->main);
+    ret->last_page = sr_page_u64(meta + 24 + 2 * TREE_BYTES);
+    ret->transaction = sr_page_u64(meta + 32 + 2 * TREE_BYTES);
+    if (ret->page_size < PAGE_SIZE_MIN || ret->page_size > PAGE_SIZE_MAX ||
+        (ret->page_size & (ret->page_size - 1)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "meta %" PRIu64 ": pages of %u bytes", page,
+                          ret->page_size);
+    }
+    return SR_OK;
+}
+
+/* Transactions write to the two meta pages in turn. So their numbers differ by one, and each is in
+ * its own place. Before the first transaction both are 0. */
+static int check_metas(const struct meta metas[METAS], struct sr_err *err)
+{
+    uint64_t even = metas[0].transaction;
+    uint64_t odd = metas[1].transaction;
+
+    if (metas[0].page_size != metas[1].page_size) {
+        return sr_err_set(err, SR_CORRUPT, "the metas differ in the size of a page");
+    }
+    if ((even == 0 && odd == 0) ||
+        (even % 2 == 0 && odd % 2 == 1 && (even + 1 == odd || odd + 1 == even))) {
+        return SR_OK;
+    }
+    return sr_err_set(err, SR_CORRUPT, "metas of transactions %" PRIu64 " and %" PRIu64, even, odd);
+}
+
+static int use_meta(struct sr_page_file *file, const struct meta *newest, uint64_t bytes,
+                    struct sr_err *err)
+{
+    file->page_size = newest->page_size;
+    file->pages = bytes / newest->page_size;
+    file->last_page = newest->last_page;
+    file->transaction = newest->transaction;
+    file->free = newest->free;
+    file->main = newest->main;
+    /* Free pages at the end of the file may never have been written, but no more than one
+     * transaction adds. A file that was cut short shows later: some used page is missing. */
+    if (file->last_page < 1 || file->last_page > file->pages + UNWRITTEN_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "%" PRIu64 " pages", file->last_page);
+    }
+    file->used = sr_try_alloc(file->last_page / 8 + 1);
+    if (file->used == NULL) {
+        return sr_err_set(err, SR_LIMIT, "no memory for %" PRIu64 " pages", file->last_page);
+    }
+    memset(file->used, 0, file->last_page / 8 + 1);
+    return SR_OK;
+}
+
+static int open_metas(struct sr_page_file *file, uint64_t bytes, struct sr_err *err)
+{
+    struct meta metas[METAS];
+    int status = read_meta(file, 0, 0, &metas[0], err);
+
+    if (status == SR_OK) {
+        status = read_meta(file, 1, metas[0].page_size, &metas[1], err);
+    }
+    if (status == SR_OK) {
+        status = check_metas(metas, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    return use_meta(file, &metas[metas[1].transaction > metas[0].transaction], bytes, err);
+}
+
+int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr_err *err)
+{
+    uint64_t page = transaction % METAS;
+    struct meta meta = {0};
+    struct stat info;
+    int status = read_meta(file, page, page * file->page_size, &meta, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    if (meta.transaction != transaction || meta.page_size != file->page_size) {
+        return sr_err_set(err, SR_CORRUPT, "meta %" PRIu64 " is not what was written", page);
+    }
+    if (fstat(file->fd, &info) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "stat");
+    }
+    return use_meta(file, &meta, (uint64_t)info.st_size, err);
+}
+
+int sr_page_file_open(struct sr_page_file *file, const char *path, bool *ret_empty,
+                      struct sr_err *err)
+{
+    struct stat info;
+    int status = SR_OK;
+
+    *file = (struct sr_page_file){.fd = open(path, O_RDONLY | O_CLOEXEC)};
+    *ret_empty = false;
+    if (file->fd < 0 && errno == ENOENT) {
+        *ret_empty = true;
+        return SR_OK;
+    }
+    if (file->fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "open");
+    }
+    if (fstat(file->fd, &info) != 0) {
+        status = sr_err_errno(err, SR_IO, errno, "stat");
+    } else if (info.st_size == 0) {
+        *ret_empty = true;
+    } else {
+        status = open_metas(file, (uint64_t)info.st_size, err);
+    }
+    if (status != SR_OK || *ret_empty) {
+        sr_page_file_close(file);
+    }
+    return status;
+}
+
+void sr_page_file_close(struct sr_page_file *file)
+{
+    if (file->fd >= 0) {
+        (void)close(file->fd);
+    }
+    sr_free(file->used);
+    file->used = NULL;
+    file->fd = -1;
+}
+
+/* ---- Pages ---- */
+
+static bool is_used(const struct sr_page_file *file, uint64_t page)
+{
+    return (file->used[page / 8] >> (page % 8) & 1) != 0;
+}
+
+bool sr_page_file_end_is_marked(const struct sr_page_file *file)
+{
+    for (uint64_t page = file->pages; page <= file->last_page; page++) {
+        if (!is_used(file, page)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void record_if_uncached(struct sr_page_file *file, uint64_t page)
+{
+    unsigned char cached = 1;
+
+    if (file->map != NULL && page < file->pages &&
+        mincore(file->map + page * file->page_size, 1, &cached) == 0 && (cached & 1) == 0) {
+        sr_buf_append_u64(&file->cold, page);
+    }
+}
+
+int sr_page_mark_used(struct sr_page_file *file, uint64_t page, struct sr_err *err)
+{
+    if (page < METAS || page > file->last_page) {
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " of %" PRIu64, page, file->last_page);
+    }
+    if (is_used(file, page)) {
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is used twice", page);
+    }
+    file->used[page / 8] |= (uint8_t)(1u << (page % 8));
+    return SR_OK;
+}
+
+int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct sr_err *err)
+{
+    int status = sr_page_mark_used(file, page, err);
+
+    if (status == SR_OK) {
+        record_if_uncached(file, page);
+        file->read_bytes += file->page_size;
+        status = read_at(file, page * file->page_size, out, file->page_size, err);
+    }
+    if (status == SR_OK && sr_page_u64(out) != page) {
+        status = sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " says that it is %" PRIu64, page,
+                            sr_page_u64(out));
+    }
+    return status;
+}
+
+int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
+                          uint64_t *ret_pages, struct sr_err *err)
+{
+    uint8_t header[PAGE_HEADER];
+    uint64_t least = (PAGE_HEADER + (uint64_t)size + file->page_size - 1) / file->page_size;
+    uint64_t pages;
+    int status = sr_page_mark_used(file, page, err);
+
+    if (status == SR_OK) {
+        status = read_at(file, page * file->page_size, header, sizeof(header), err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    pages = sr_page_u32(header + 12);
+    if (sr_page_u64(header) != page || sr_page_u16(header + 10) != PAGE_OVERFLOW || pages < least ||
+        pages > file->last_page) {
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " does not begin a large value", page);
+    }
+    if (least > file->pages || page > file->pages - least) { /* before there is memory for it */
+        return sr_err_set(err, SR_CORRUPT, "the large value of page %" PRIu64 " is cut off", page);
+    }
+    for (uint64_t i = 1; status == SR_OK && i < pages; i++) {
+        status = sr_page_mark_used(file, page + i, err);
+    }
+    if (status == SR_OK) {
+        status = read_at(file, page * file->page_size + PAGE_HEADER, sr_buf_extend(out, size), size,
+                         err);
+    }
+    file->read_bytes += size;
+    *ret_pages = pages;
+    return status;
+}

@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Walks through one tree of LMDB's file, from left to right. Each page is checked before anything
+ * in it is used: first its header, then its nodes, then their keys.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/mvcc/lmdb/pages.h"
+#include "storage/mvcc/lmdb/pages_impl.h"
+
+#define KEY_BYTES_MAX 511u
+
+/* A walk through one tree, from left to right. */
+struct walk {
+    struct sr_page_file *file;
+    const struct sr_page_tree *tree;
+    const struct sr_pages_visitor *visitor; /* compare NULL: in any order */
+    uint8_t *pages;                         /* one of each level */
+    uint64_t branch_pages;
+    uint64_t leaf_pages;
+    uint64_t overflow_pages;
+    uint64_t entries;
+    /* The previous key or separator. The next key may be equal to a separator. */
+    uint8_t before[KEY_BYTES_MAX];
+    size_t before_size;
+    bool has_before;
+    bool is_separator;
+    bool seeking; /* visitor->from has not been reached */
+    /* The visitor has had enough. The keys in the pages at hand are still put to the test of order:
+     * the walk that goes on from here finds its way by them. */
+    bool stopped;
+    struct sr_buf big;
+};
+
+/* A node of a page, within its bounds. */
+struct node {
+    struct sr_bytes key;
+    uint64_t child;   /* of a branch */
+    uint16_t flags;   /* of a leaf */
+    size_t data_size; /* likewise; the data itself, or a page number with NODE_BIG */
+    const uint8_t *data;
+};
+
+static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct sr_err *err);
+
+/* ---- One page ---- */
+
+static size_t count_of(const uint8_t *page)
+{
+    return (sr_page_u16(page + 12) - PAGE_HEADER) / 2;
+}
+
+/* Whether the header divides the page correctly: first the offsets, then free space, then the
+ * nodes. */
+static bool has_valid_header(size_t page_size, const uint8_t *page)
+{
+    size_t lower = sr_page_u16(page + 12);
+    size_t upper = sr_page_u16(page + 14);
+
+    return lower > PAGE_HEADER && lower % 2 == 0 && lower <= upper && upper <= page_size;
+}
+
+/* Read node @i of @page; false when it is not within the page. @ret_size is its size in the
+ * page. */
+static inline bool node_of(size_t page_size, const uint8_t *page, size_t i, struct node *ret,
+                           size_t *ret_size)
+{
+    size_t at = sr_page_u16(page + PAGE_HEADER + 2 * i);
+    bool leaf = sr_page_u16(page + 10) == PAGE_LEAF;
+    const uint8_t *node = page + at;
+    size_t size;
+
+    if (at < sr_page_u16(page + 14) || at % 2 != 0 || at + NODE_HEADER > page_size) {
+        return false;
+    }
+    ret->key = (struct sr_bytes){node + NODE_HEADER, sr_page_u16(node + 6)};
+    ret->flags = leaf ? sr_page_u16(node + 4) : 0;
+    ret->child = sr_page_u32(node) | (uint64_t)sr_page_u16(node + 4) << 32;
+    ret->data_size = leaf ? sr_page_u32(node) : 0;
+    size = NODE_HEADER + ret->key.size;
+    if (leaf) {
+        size += (ret->flags & NODE_BIG) != 0 ? sizeof(uint64_t) : ret->data_size;
+    }
+    if (size > page_size - at || ret->key.size > KEY_BYTES_MAX) {
+        return false;
+    }
+    ret->data = node + NODE_HEADER + ret->key.size;
+    *ret_size = size + size % 2;
+    return true;
+}
+
+/* The nodes lie one after the other at the end of the page. Whether they fill that space exactly,
+ * and no two begin at the same place. */
+static bool has_valid_nodes(size_t page_size, const uint8_t *page)
+{
+    size_t total = 0;
+
+    for (size_t i = 0; i < count_of(page); i++) {
+        struct node node;
+        size_t size;
+        if (!node_of(page_size, page, i, &node, &size)) {
+            return false;
+        }
+        total += size;
+    }
+    return total == page_size - sr_page_u16(page + 14);
+}
+
+bool sr_pages_leaf_is_intact(const void *inside, size_t page_bytes)
+{
+    const uint8_t *page = (const uint8_t *)inside - (uintptr_t)inside % page_bytes;
+
+    return sr_page_u16(page + 10) == PAGE_LEAF && has_valid_header(page_bytes, page) &&
+           has_valid_nodes(page_bytes, page);
+}
+
+/* ---- Order ---- */
+
+bool sr_pages_leaf_ascends(const void *inside, size_t page_bytes)
+{
+    const uint8_t *page = (const uint8_t *)inside - (uintptr_t)inside % page_bytes;
+    bool ascends = sr_pages_leaf_is_intact(inside, page_bytes);
+    struct node node = {0};
+    size_t size;
+
+    for (size_t i = 0; ascends && i < count_of(page); i++) {
+        struct sr_bytes before = node.key;
+        ascends =
+            node_of(page_bytes, page, i, &node, &size) && sr_bytes_compare(before, node.key) < 0;
+    }
+    return ascends;
+}
+
+static int compare_keys(const struct walk *walk, struct sr_bytes key)
+{
+    struct sr_bytes before = {walk->before, walk->before_size};
+
+    return walk->visitor->compare(walk->visitor->arg, before, key);
+}
+
+static int check_order(struct walk *walk, struct sr_bytes key, bool separator, struct sr_err *err)
+{
+    if (walk->visitor->compare == NULL) {
+        return SR_OK;
+    }
+    if (walk->has_before) {
+        int order = compare_keys(walk, key);
+        if (order > 0 || (order == 0 && (separator || !walk->is_separator))) {
+            return sr_err_set(err, SR_CORRUPT, "keys are not in order");
+        }
+    }
+    memcpy(walk->before, key.data, key.size);
+    walk->before_size = key.size;
+    walk->has_before = true;
+    walk->is_separator = separator;
+    return SR_OK;
+}
+
+static int compare_to_start(const struct walk *walk, struct sr_bytes key)
+{
+    return walk->visitor->compare(walk->visitor->arg, key, walk->visitor->from);
+}
+
+/* Whether all keys below child @i of the branch @page come before the start of the walk. */
+static bool is_before_start(const struct walk *walk, const uint8_t *page, size_t i)
+{
+    struct node next;
+    size_t size;
+
+    if (!walk->seeking || i + 1 == count_of(page)) {
+        return false;
+    }
+    sr_check(node_of(walk->file->page_size, page, i + 1, &next, &size));
+    return compare_to_start(walk, next.key) <= 0;
+}
+
+/* ---- The tree ---- */
+
+static int walk_entry(struct walk *walk, const struct node *node, struct sr_err *err)
+{
+    struct sr_bytes value = {node->data, node->data_size};
+    uint64_t pages = 0;
+    int status;
+
+    walk->entries++;
+    if ((node->flags & ~(NODE_BIG | NODE_TREE)) != 0 || node->key.size == 0) {
+        return sr_err_set(err, SR_CORRUPT, "an impossible entry");
+    }
+    status = check_order(walk, node->key, false, err);
+    walk->seeking = walk->seeking && compare_to_start(walk, node->key) < 0;
+    if (status != SR_OK || walk->seeking || walk->stopped) {
+        return status;
+    }
+    if ((node->flags & NODE_BIG) != 0) {
+        sr_buf_clear(&walk->big);
+        status = sr_page_read_overflow(walk->file, sr_page_u64(node->data), node->data_size,
+                                       &walk->big, &pages, err);
+        value.data = walk->big.data;
+    }
+    walk->overflow_pages += pages;
+    if (status == SR_OK && walk->visitor->entry != NULL) {
+        status = walk->visitor->entry(walk->visitor->arg, node->key, value, err);
+    }
+    walk->stopped = status == SR_AGAIN;
+    return walk->stopped ? SR_OK : status;
+}
+
+static int walk_leaf(struct walk *walk, const uint8_t *page, struct sr_err *err)
+{
+    int status = SR_OK;
+
+    walk->leaf_pages++;
+    for (size_t i = 0; status == SR_OK && i < count_of(page); i++) {
+        struct node node;
+        size_t size;
+        sr_check(node_of(walk->file->page_size, page, i, &node, &size));
+        status = walk_entry(walk, &node, err);
+    }
+    return status;
+}
+
+/* The key of the first node is not used: everything less than the second key belongs there. */
+static int walk_branch(struct walk *walk, const uint8_t *page, unsigned level, struct sr_err *err)
+{
+    int status = SR_OK;
+
+    walk->branch_pages++;
+    if (count_of(page) < 2) {
+        return sr_err_set(err, SR_CORRUPT, "a branch with one child");
+    }
+    for (size_t i = 0; status == SR_OK && i < count_of(page); i++) {
+        struct node node;
+        size_t size;
+        sr_check(node_of(walk->file->page_size, page, i, &node, &size));
+        if (i > 0) {
+            status = check_order(walk, node.key, true, err);
+        }
+        if (status == SR_OK && !walk->stopped && !is_before_start(walk, page, i)) {
+            status = walk_page(walk, node.child, level + 1, err);
+        }
+    }
+    return status;
+}
+
+static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct sr_err *err)
+{
+    uint8_t *page = walk->pages + (size_t)level * walk->file->page_size;
+    bool leaf = level + 1 == walk->tree->depth;
+    int status = sr_page_read(walk->file, number, page, err);
+
+    if (status == SR_OK && (sr_page_u16(page + 10) != (leaf ? PAGE_LEAF : PAGE_BRANCH) ||
+                            !has_valid_header(walk->file->page_size, page) ||
+                            !has_valid_nodes(walk->file->page_size, page))) {
+        status = sr_err_set(err, SR_CORRUPT, "its structure is damaged");
+    }
+    if (status == SR_OK) {
+        status = leaf ? walk_leaf(walk, page, err) : walk_branch(walk, page, level, err);
+    } else {
+        (void)sr_err_prefix(err, "page %" PRIu64, number);
+    }
+    return status;
+}
+
+static bool counts_agree(const struct walk *walk)
+{
+    const struct sr_page_tree *tree = walk->tree;
+
+    return walk->branch_pages == tree->branch_pages && walk->leaf_pages == tree->leaf_pages &&
+           walk->overflow_pages == tree->overflow_pages && walk->entries == tree->entries;
+}
+
+int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree,
+                      const struct sr_pages_visitor *visitor, const char *name, struct sr_err *err)
+{
+    struct walk walk = {
+        .file = file, .tree = tree, .visitor = visitor, .seeking = visitor->from.size > 0};
+    int status = SR_OK;
+
+    if ((tree->root == PAGE_NONE) != (tree->depth == 0) || tree->depth > DEPTH_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "table %s: impossible depth %u", name, tree->depth);
+    }
+    walk.pages = sr_alloc((size_t)file->page_size * (tree->depth + 1u));
+    if (tree->depth > 0) {
+        status = walk_page(&walk, tree->root, 0, err);
+    }
+    if (status == SR_OK && visitor->from.size == 0 && !walk.stopped && !counts_agree(&walk)) {
+        status = sr_err_set(err, SR_CORRUPT, "%" PRIu64 " entries instead of %" PRIu64,
+                            walk.entries, tree->entries);
+    }
+    sr_free(walk.pages);
+    sr_buf_close(&walk.big);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "table %s", name);
+    }
+    return walk.stopped ? SR_AGAIN : SR_OK;
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Pages that one transaction wrote lie behind each other, with a few of other tables between them.
+ * So a run goes on over small gaps, and over small steps back.
+ */
+#include "storage/mvcc/lmdb/read_ahead.h"
+
+#include <sys/mman.h>
+
+#define GAP_PAGES   32
+#define RUN_MIN     4
+#define CHUNK_PAGES 32 /* the kernel may cut longer advice short */
+#define AHEAD_MAX   512
+#define LINE_BYTES  64
+
+void sr_prefetch_page(const uint8_t *page)
+{
+#pragma GCC unroll 64
+    for (size_t at = 0; at < SR_PREFETCH_BYTES; at += LINE_BYTES) {
+        __builtin_prefetch(page + at);
+    }
+}
+
+bool sr_read_ahead_is_sequential(const struct sr_read_ahead *ahead)
+{
+    return ahead->run >= RUN_MIN;
+}
+
+void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
+{
+    uintptr_t page = (uintptr_t)at / page_bytes;
+    uint8_t *begin = (uint8_t *)at - (uintptr_t)at % page_bytes;
+
+    if (ahead->is_disabled) {
+        return;
+    }
+    if (page + GAP_PAGES < ahead->page || page > ahead->page + GAP_PAGES) {
+        *ahead = (struct sr_read_ahead){.page = page};
+    }
+    if (page <= ahead->page) {
+        return;
+    }
+    ahead->page = page;
+    if (++ahead->run < RUN_MIN) {
+        return;
+    }
+    __builtin_prefetch(begin + page_bytes); /* the translation of its address takes longest */
+    sr_prefetch_page(begin);
+    uintptr_t until = page + (4 * ahead->run < AHEAD_MAX ? 4 * ahead->run : AHEAD_MAX);
+    for (ahead->requested = ahead->requested > page ? ahead->requested : page;
+         ahead->requested < until; ahead->requested += CHUNK_PAGES) {
+        (void)madvise(begin + (ahead->requested - page) * page_bytes, CHUNK_PAGES * page_bytes,
+                      MADV_WILLNEED);
+    }
+}
+
+void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t file_bytes,
+                    uint64_t memory_bytes)
+{
+    uint8_t *page = (uint8_t *)inside - (uintptr_t)inside % page_bytes;
+    uint64_t number;
+
+    /* LMDB does not say where its map begins, but each page begins with its number. */
+    __builtin_memcpy(&number, page, sizeof(number));
+    if (number < file_bytes / page_bytes) {
+        (void)madvise(page - number * page_bytes, map_bytes,
+                      file_bytes < memory_bytes / 4 ? MADV_NORMAL : MADV_RANDOM);
+    }
+}

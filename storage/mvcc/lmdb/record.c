@@ -1,0 +1,341 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Packs and unpacks keys, headers and records of the tables idx and log. Everything read from LMDB
+ * is checked before it is used.
+ */
+#include "storage/mvcc/lmdb/record.h"
+
+#include "base/check.h"
+#include "storage/encryption/padding.h"
+
+#define AAD_BYTES     (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
+#define PADDING_START 0x80 /* then zeros, as in ISO/IEC 7816-4 */
+
+_Static_assert(SR_KEY_BYTES_MAX / 400 <= UINT8_MAX, "a byte holds the number of a key's links");
+
+int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, int64_t *ret_revision,
+                     struct sr_err *err)
+{
+    const uint8_t *data = val->mv_data;
+    size_t encrypted_name_size = val->mv_size - SR_IDX_SUFFIX_BYTES;
+    uint64_t revision;
+
+    if (val->mv_size < SR_NAME_BLOCK_BYTES + SR_IDX_SUFFIX_BYTES ||
+        val->mv_size > SR_IDX_KEY_BYTES || encrypted_name_size % SR_NAME_BLOCK_BYTES != 0) {
+        return sr_err_set(err, SR_CORRUPT, "index: a key of %zu bytes", val->mv_size);
+    }
+    revision = ~sr_get_u64(data + encrypted_name_size);
+    if (revision == 0 || revision > INT64_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "index: a key with an impossible revision");
+    }
+    *ret_encrypted_name = (struct sr_bytes){data, encrypted_name_size};
+    *ret_revision = (int64_t)revision;
+    return SR_OK;
+}
+
+/* ---- Both tables ---- */
+
+static bool is_short(const MDB_val *stored)
+{
+    return stored->mv_size > 0 && (*(const uint8_t *)stored->mv_data & SR_SHORT_BIT) != 0;
+}
+
+/* What a value of @table, 'i' or 'l', is bound to: name, revision, and in the log the sub. */
+static struct sr_bytes aad_of(uint8_t out[AAD_BYTES], uint8_t table, struct sr_bytes encrypted_name,
+                              const struct sr_version *version)
+{
+    sr_check(encrypted_name.size <= (size_t)SR_ENCRYPTED_NAME_BYTES_MAX);
+    out[0] = table;
+    memcpy(out + 1, encrypted_name.data, encrypted_name.size);
+    sr_put_u64(out + 1 + encrypted_name.size, (uint64_t)version->mod_revision);
+    sr_put_u32(out + 1 + encrypted_name.size + 8, version->sub);
+    return (struct sr_bytes){out, 1 + encrypted_name.size + (table == 'l' ? 12 : 8)};
+}
+
+/* ---- The index ---- */
+
+int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
+                      const struct sr_version *version, struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t aad[AAD_BYTES];
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    struct sr_bytes plain = {header, sr_header_pack_index(header, lmdb->is_short, version)};
+    uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER;
+
+    sr_buf_clear(out);
+    return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'i', encrypted_name, version), plain,
+                            out, err);
+}
+
+int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
+                      int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
+                      struct sr_err *err)
+{
+    uint8_t aad[AAD_BYTES];
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    bool shortened = is_short(encrypted);
+    struct sr_bytes plain = {header, encrypted->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
+
+    if (plain.size > sizeof(header)) { /* or less than nothing */
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: header of %zu bytes",
+                          (long long)revision, encrypted->mv_size);
+    }
+    *ret_version = (struct sr_version){.mod_revision = revision};
+    int status =
+        sr_value_decrypt(decryptor, txn, shortened ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER,
+                         aad_of(aad, 'i', encrypted_name, ret_version),
+                         (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, header, err);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "header of revision %lld", (long long)revision);
+    }
+    return sr_header_unpack_index(plain, shortened, ret_version, err);
+}
+
+int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
+                         MDB_val encrypted, struct sr_version *ret_version, struct sr_err *err)
+{
+    struct sr_bytes name = {key.mv_data, 0};
+    int64_t revision = 0;
+    int status = sr_idx_key_parse(&key, &name, &revision, err);
+
+    return status == SR_OK
+               ? sr_header_decrypt(decryptor, txn, name, revision, &encrypted, ret_version, err)
+               : status;
+}
+
+/* ---- The log ---- */
+
+int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
+                      const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
+                      struct sr_err *err)
+{
+    uint8_t aad[AAD_BYTES];
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    uint8_t bytes[SR_ENCRYPTED_NAME_BYTES_MAX];
+    struct sr_buf links = {0};
+    struct sr_bytes name = {bytes, sr_name_encrypt_links(lmdb->codec, key, &links, bytes)};
+    uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD;
+
+    sr_buf_append(value, header, sr_header_pack_record(header, lmdb->is_short, version));
+    sr_buf_append_u8(value, PADDING_START);
+    size_t zeros = sr_padded_size(value->size) - value->size;
+    memset(sr_buf_extend(value, zeros), 0, zeros);
+    sr_buf_clear(out);
+    if (lmdb->is_short) {
+        sr_buf_append_u8(out, (uint8_t)(SR_SHORT_BIT | name.size / SR_NAME_BLOCK_BYTES));
+    } else {
+        sr_buf_append_u16(out, (uint16_t)name.size);
+    }
+    sr_buf_append(out, name.data, name.size);
+    if (links.size > 0) {
+        out->data[0] |= SR_LINKS_BIT;
+        sr_buf_append_u8(out, (uint8_t)(links.size / SR_LINK_BYTES));
+        sr_buf_append(out, links.data, links.size);
+        sr_buf_close(&links);
+    }
+    return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'l', name, version),
+                            (struct sr_bytes){value->data, value->size}, out, err);
+}
+
+/* Read what precedes the links of a record, all of which is in its first piece. Returns the size of
+ * the links. */
+static size_t read_head(struct sr_reader *reader, struct sr_bytes *ret_encrypted_name)
+{
+    uint8_t first = sr_read_u8(reader);
+    size_t size = first & ~(SR_SHORT_BIT | SR_LINKS_BIT);
+
+    size =
+        (first & SR_SHORT_BIT) != 0 ? size * SR_NAME_BLOCK_BYTES : size << 8 | sr_read_u8(reader);
+    *ret_encrypted_name = sr_read_bytes(reader, size);
+    size_t links = (first & SR_LINKS_BIT) != 0 ? sr_read_u8(reader) : 0;
+    if (size > SR_ENCRYPTED_NAME_BYTES_MAX || (links == 0 && (first & SR_LINKS_BIT) != 0)) {
+        reader->failed = true;
+    }
+    return links * SR_LINK_BYTES;
+}
+
+static int invalid_record(int64_t revision, struct sr_err *err)
+{
+    return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
+}
+
+bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name)
+{
+    struct sr_reader reader = sr_reader_of(first->mv_data, first->mv_size);
+
+    (void)read_head(&reader, ret_encrypted_name);
+    return !reader.failed;
+}
+
+int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct sr_buf *links,
+                    struct sr_err *err)
+{
+    size_t size = 0;
+
+    sr_buf_clear(links);
+    for (size_t chunk = 0; chunk == 0 || links->size < size; chunk++) {
+        MDB_val data;
+        struct sr_bytes name;
+        int status = sr_record_find_chunk(cursor, version, chunk, &data, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        struct sr_reader reader = sr_reader_of(data.mv_data, data.mv_size);
+        size = chunk == 0 ? read_head(&reader, &name) : size;
+        if (reader.failed || data.mv_size == 0) {
+            return invalid_record(version->mod_revision, err);
+        }
+        sr_buf_append(links, reader.data + reader.offset, sr_reader_left(&reader));
+    }
+    links->size = size;
+    return SR_OK;
+}
+
+int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
+                    struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(stored->mv_data, stored->mv_size);
+
+    ret->is_short = is_short(stored);
+    ret->links = sr_read_bytes(&reader, read_head(&reader, &ret->encrypted_name));
+    ret->encrypted = sr_read_bytes(&reader, reader.size - reader.offset);
+    return reader.failed || ret->encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES
+               ? invalid_record(revision, err)
+               : SR_OK;
+}
+
+int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
+                      struct sr_version *version, struct sr_buf *value, struct sr_err *err)
+{
+    uint8_t aad[AAD_BYTES];
+    size_t before = value->size;
+    size_t size = record->encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES;
+    uint8_t *plain = sr_buf_extend(value, size);
+    int status = sr_value_decrypt(
+        decryptor, txn, record->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD,
+        aad_of(aad, 'l', record->encrypted_name, version), record->encrypted, plain, err);
+
+    value->size = before;
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "record of revision %lld", (long long)version->mod_revision);
+    }
+    while (size > 0 && plain[size - 1] == 0) {
+        size--;
+    }
+    size = size > 0 && plain[size - 1] == PADDING_START ? size - 1 : 0;
+    status =
+        sr_header_unpack_record((struct sr_bytes){plain, size}, record->is_short, version, err);
+    value->size += status == SR_OK ? version->value_size : 0;
+    return status;
+}
+
+size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
+                       const struct sr_version *version)
+{
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    bool shortened = is_short(first);
+    struct sr_reader reader = sr_reader_of(first->mv_data, first->mv_size);
+    struct sr_bytes name;
+    size_t links = read_head(&reader, &name);
+
+    return (shortened ? 1 : 2) + encrypted_name_size + (links > 0) + links +
+           SR_ENCRYPTED_OVERHEAD_BYTES +
+           sr_padded_size(version->value_size + sr_header_pack_record(header, shortened, version) +
+                          1);
+}
+
+int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
+                         MDB_val *ret, struct sr_err *err)
+{
+    uint8_t bytes[SR_LOG_KEY_BYTES];
+    MDB_val key = {sizeof(bytes), bytes};
+
+    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)chunk);
+    int status = mdb_cursor_get(cursor, &key, ret, MDB_SET_KEY);
+    if (status == MDB_NOTFOUND) {
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: piece %zu of its record is missing",
+                          (long long)version->mod_revision, chunk);
+    }
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "read log", err);
+}
+
+/* Whether that piece is the entry after @cursor, as it is for keys that were written in order. */
+static bool is_next(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
+                    MDB_val *ret)
+{
+    uint8_t bytes[SR_LOG_KEY_BYTES];
+    MDB_val key;
+
+    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)chunk);
+    return mdb_cursor_get(cursor, &key, ret, MDB_NEXT) == 0 && key.mv_size == sizeof(bytes) &&
+           memcmp(key.mv_data, bytes, sizeof(bytes)) == 0;
+}
+
+/* Join the pieces of a record. A single piece is used in place. */
+static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
+                       size_t encrypted_name_size, const struct sr_version *version,
+                       struct sr_buf *scratch, MDB_val *ret, struct sr_err *err)
+{
+    size_t size = 0;
+
+    sr_buf_clear(scratch);
+    for (size_t chunk = 0; chunk == 0 || scratch->size < size; chunk++) {
+        bool may_be_next = chunk > 0 || sr_read_ahead_is_sequential(&decryptor->log_ahead);
+        int status = may_be_next && is_next(cursor, version, chunk, ret)
+                         ? SR_OK
+                         : sr_record_find_chunk(cursor, version, chunk, ret, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        sr_read_ahead(&decryptor->log_ahead, ret->mv_data, decryptor->lmdb->page_bytes);
+        size = chunk == 0 ? sr_record_bytes(ret, encrypted_name_size, version) : size;
+        size_t left = size - scratch->size;
+        size_t want = left < SR_RECORD_CHUNK_BYTES ? left : SR_RECORD_CHUNK_BYTES;
+        if (ret->mv_size != want) {
+            return sr_err_set(err, SR_CORRUPT,
+                              "revision %lld: piece %zu of its record has %zu bytes, not %zu",
+                              (long long)version->mod_revision, chunk, ret->mv_size, want);
+        }
+        if (want == size) {
+            return SR_OK;
+        }
+        sr_buf_append(scratch, ret->mv_data, want);
+    }
+    *ret = (MDB_val){size, scratch->data};
+    return SR_OK;
+}
+
+static bool headers_agree(const struct sr_version *a, const struct sr_version *b)
+{
+    return a->create_revision == b->create_revision && a->version == b->version &&
+           a->lease == b->lease && a->value_size == b->value_size && a->tombstone == b->tombstone;
+}
+
+int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
+                   struct sr_bytes encrypted_name, const struct sr_version *version,
+                   struct sr_buf *scratch, struct sr_buf *value, struct sr_err *err)
+{
+    long long revision = version->mod_revision;
+    struct sr_version found = *version;
+    struct sr_record record = {0};
+    MDB_val stored;
+    int status =
+        join_chunks(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err);
+
+    if (status == SR_OK) {
+        status = sr_record_split(&stored, revision, &record, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    if (!sr_bytes_equal(record.encrypted_name, encrypted_name)) {
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: its record is of another key", revision);
+    }
+    status = sr_record_decrypt(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err);
+    if (status == SR_OK && !headers_agree(&found, version)) {
+        value->size -= found.value_size;
+        return sr_err_set(err, SR_CORRUPT, "record of revision %lld: index and log differ",
+                          revision);
+    }
+    return status;
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * How a version is stored in LMDB. The index has its sealed header (header.h). The log has its
+ * record: the size of the encrypted name, that name, and, encrypted, value, header, and padding
+ * up to a size class (storage/encryption/padding.h).
+ *
+ * Both come in two forms, which may stand side by side. The short one has SR_SHORT_BIT in its first
+ * byte, and is written from feature level 6 on. Its record has the size of the name in that byte,
+ * in blocks; a long one has it as a u16, in bytes. Integers are big-endian.
+ *
+ * The record of a long key has SR_LINKS_BIT in its first byte, too. Between the encrypted name and
+ * the encrypted value, it has the number of the key's links (u8) and these (name_cipher.h).
+ */
+#ifndef SR_STORAGE_MVCC_LMDB_RECORD_H
+#define SR_STORAGE_MVCC_LMDB_RECORD_H
+
+#include <string.h>
+
+#include "storage/mvcc/lmdb/header.h"
+#include "storage/mvcc/lmdb/lmdb.h"
+
+#define SR_IDX_SUFFIX_BYTES 8
+#define SR_IDX_KEY_BYTES    (SR_ENCRYPTED_NAME_BYTES_MAX + SR_IDX_SUFFIX_BYTES)
+#define SR_LOG_EVENT_BYTES  12 /* of the key, without the piece */
+#define SR_LOG_KEY_BYTES    14
+#define SR_LINKS_BIT        0x40u
+
+/* A key of the idx table: the encrypted name and the inverted revision, so that the newest comes
+ * first. */
+struct sr_idx_key {
+    uint8_t bytes[SR_IDX_KEY_BYTES];
+    size_t encrypted_name_size;
+};
+
+static inline void sr_idx_key_set_revision(struct sr_idx_key *key, int64_t revision)
+{
+    sr_put_u64(key->bytes + key->encrypted_name_size, ~(uint64_t)revision);
+}
+
+/* A place before the newest version: MDB_SET_RANGE finds the first version of this name, or else
+ * the next name. */
+static inline void sr_idx_key_set_first(struct sr_idx_key *key)
+{
+    memset(key->bytes + key->encrypted_name_size, 0, SR_IDX_SUFFIX_BYTES);
+}
+
+/* A place after the oldest version: MDB_SET_RANGE finds the next name. */
+static inline void sr_idx_key_set_last(struct sr_idx_key *key)
+{
+    memset(key->bytes + key->encrypted_name_size, 0xff, SR_IDX_SUFFIX_BYTES);
+}
+
+static inline MDB_val sr_idx_key_val(struct sr_idx_key *key)
+{
+    return (MDB_val){key->encrypted_name_size + SR_IDX_SUFFIX_BYTES, key->bytes};
+}
+
+/* Whether @val is a key of the same name. */
+static inline bool sr_idx_key_same(const struct sr_idx_key *key, const MDB_val *val)
+{
+    return val->mv_size == key->encrypted_name_size + SR_IDX_SUFFIX_BYTES &&
+           memcmp(val->mv_data, key->bytes, key->encrypted_name_size) == 0;
+}
+
+/* Split a key of the idx table. SR_CORRUPT when it is not valid. */
+int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, int64_t *ret_revision,
+                     struct sr_err *err);
+
+static inline void sr_log_key_pack(uint8_t out[SR_LOG_KEY_BYTES], int64_t revision, uint32_t sub,
+                                   uint16_t chunk)
+{
+    sr_put_u64(out, (uint64_t)revision);
+    sr_put_u32(out + 8, sub);
+    sr_put_u16(out + 12, chunk);
+}
+
+/* Flush thread: set @out to the sealed header of @version. */
+int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
+                      const struct sr_version *version, struct sr_buf *out, struct sr_err *err);
+/* Decrypt the header @encrypted of the idx entry (@encrypted_name, @revision). */
+int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
+                      int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
+                      struct sr_err *err);
+/* The same for an entry whose @key is not parsed yet. SR_CORRUPT, SR_KEY. */
+int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
+                         MDB_val encrypted, struct sr_version *ret_version, struct sr_err *err);
+
+/* The parts of a record. Nothing is proved of them. */
+struct sr_record {
+    struct sr_bytes encrypted_name;
+    struct sr_bytes links;
+    struct sr_bytes encrypted;
+    bool is_short;
+};
+
+/* Flush thread: set @out to the record of @version. Header and padding are appended to @value for
+ * that. */
+int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
+                      const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
+                      struct sr_err *err);
+/* Find the encrypted name in @first, the first piece of a record. False: it has none. */
+bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name);
+/* Set @links to those in the record of @version, through @cursor on the log table. They are not
+ * authenticated. SR_CORRUPT. */
+int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct sr_buf *links,
+                    struct sr_err *err);
+/* Find the parts in @stored, a complete record. SR_CORRUPT, with @revision in its text. */
+int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
+                    struct sr_err *err);
+/* Decrypt @record, which was found at the revision and sub of @version. Complete @version, and
+ * append the value to @value. SR_CORRUPT, SR_KEY. */
+int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
+                      struct sr_version *version, struct sr_buf *value, struct sr_err *err);
+/* How large the record of @version is, whose first piece is @first. */
+size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
+                       const struct sr_version *version);
+/* Move @cursor, on the log table, to a piece of the record of @version. SR_CORRUPT: it is missing.
+ */
+int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
+                         MDB_val *ret, struct sr_err *err);
+/* Read the record of @version through @cursor, on the log table, and append its value to @value.
+ * @scratch is used to join the pieces. */
+int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
+                   struct sr_bytes encrypted_name, const struct sr_version *version,
+                   struct sr_buf *scratch, struct sr_buf *value, struct sr_err *err);
+
+#endif

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Most memtables have no key under a lease, so the buckets are made with the first one.
+ */
+#include "storage/mvcc/memtable/memtable_leases.h"
+
+#include "storage/mvcc/memtable/memtable.h"
+
+#define BUCKETS ((size_t)16384)
+
+struct sr_memtable_lease {
+    struct sr_memtable_lease *next; /* in its bucket */
+    int64_t id;
+    _Atomic(struct sr_memtable_entry *) newest;
+};
+
+/* Ids are random, or small numbers that somebody has chosen. */
+static size_t bucket_of(int64_t id)
+{
+    return (size_t)(((uint64_t)id * UINT64_C(0x9e3779b97f4a7c15)) >> 50);
+}
+
+_Static_assert(BUCKETS == (size_t)1 << (64 - 50), "a bucket for each hash");
+
+static struct sr_memtable_lease *find(const struct sr_memtable_leases *leases, int64_t id)
+{
+    _Atomic(struct sr_memtable_lease *) *buckets =
+        atomic_load_explicit(&leases->buckets, memory_order_acquire);
+    struct sr_memtable_lease *lease =
+        buckets == NULL ? NULL
+                        : atomic_load_explicit(&buckets[bucket_of(id)], memory_order_acquire);
+    while (lease != NULL && lease->id != id) {
+        lease = lease->next;
+    }
+    return lease;
+}
+
+static struct sr_memtable_lease *add_lease(struct sr_memtable_leases *leases, int64_t id)
+{
+    _Atomic(struct sr_memtable_lease *) *buckets =
+        atomic_load_explicit(&leases->buckets, memory_order_relaxed);
+    if (buckets == NULL) {
+        buckets = sr_plain_alloc(&leases->arena, BUCKETS * sizeof(*buckets));
+        atomic_store_explicit(&leases->buckets, buckets, memory_order_release);
+    }
+    struct sr_memtable_lease *lease = sr_plain_alloc(&leases->arena, sizeof(*lease));
+    lease->id = id;
+    lease->next = atomic_load_explicit(&buckets[bucket_of(id)], memory_order_relaxed);
+    atomic_store_explicit(&buckets[bucket_of(id)], lease, memory_order_release);
+    return lease;
+}
+
+void sr_memtable_leases_add(struct sr_memtable_leases *leases, struct sr_memtable_entry *entry)
+{
+    struct sr_memtable_lease *lease = find(leases, entry->version.lease);
+    if (lease == NULL) {
+        lease = add_lease(leases, entry->version.lease);
+    }
+    entry->lease_next = atomic_load_explicit(&lease->newest, memory_order_relaxed);
+    atomic_store_explicit(&lease->newest, entry, memory_order_release);
+}
+
+const struct sr_memtable_entry *sr_memtable_leases_first(const struct sr_memtable_leases *leases,
+                                                         int64_t id)
+{
+    const struct sr_memtable_lease *lease = find(leases, id);
+    return lease == NULL ? NULL : atomic_load_explicit(&lease->newest, memory_order_acquire);
+}

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Versions of replicated parts, and their way through the store: installed by a command, published
+ * to readers, and written to LMDB by the next flush.
+ */
+#include "storage/mvcc/system_record.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/mvcc/state_hash.h"
+#include "storage/mvcc/store_internal.h"
+
+/* ---- One version ---- */
+
+struct sr_system_record *sr_system_record_new(struct sr_bytes packed,
+                                              struct sr_system_record_secret *secret)
+{
+    struct sr_system_record *record = sr_zalloc(sizeof(*record) + packed.size);
+    atomic_init(&record->references, 1);
+    record->secret = secret;
+    record->size = packed.size;
+    memcpy(record->packed, packed.data, packed.size);
+    return record;
+}
+
+struct sr_system_record *sr_system_record_ref(struct sr_system_record *record)
+{
+    if (record != NULL) {
+        size_t before = atomic_fetch_add_explicit(&record->references, 1, memory_order_relaxed);
+        sr_check(before > 0);
+    }
+    return record;
+}
+
+void sr_system_record_unref(struct sr_system_record *record)
+{
+    if (record != NULL &&
+        atomic_fetch_sub_explicit(&record->references, 1, memory_order_acq_rel) == 1) {
+        sr_system_record_secret_unref(record->secret);
+        sr_free(record->hidden);
+        sr_free(record);
+    }
+}
+
+struct sr_system_record_secret *sr_system_record_secret_new(struct sr_bytes secret)
+{
+    struct sr_system_record_secret *shared = sr_secret_alloc(sizeof(*shared) + secret.size);
+    atomic_init(&shared->references, 1);
+    shared->size = secret.size;
+    memcpy(shared->bytes, secret.data, secret.size);
+    return shared;
+}
+
+struct sr_system_record_secret *sr_system_record_secret_ref(struct sr_system_record_secret *secret)
+{
+    atomic_fetch_add_explicit(&secret->references, 1, memory_order_relaxed);
+    return secret;
+}
+
+void sr_system_record_secret_unref(struct sr_system_record_secret *secret)
+{
+    if (secret != NULL &&
+        atomic_fetch_sub_explicit(&secret->references, 1, memory_order_acq_rel) == 1) {
+        sr_secret_free(secret, sizeof(*secret) + secret->size);
+    }
+}
+
+/* ---- Disk ---- */
+
+/* Append value @name of `meta`, if it exists. */
+static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name,
+                          struct sr_buf *out, struct sr_err *err)
+{
+    size_t size = 0;
+    size_t before = out->size;
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, name, &size, err);
+    if (status == SR_NOT_FOUND) {
+        return SR_OK;
+    }
+    if (status == SR_OK) {
+        status = sr_meta_get_decrypted(decryptor, txn, name, sr_buf_extend(out, size), size, err);
+    }
+    if (status != SR_OK) {
+        out->size = before;
+    }
+    return status;
+}
+
+int sr_system_record_read(const struct sr_system_record_type *type, struct sr_decryptor *decryptor,
+                          MDB_txn *txn, struct sr_buf *ret_packed, struct sr_buf *ret_secret,
+                          struct sr_err *err)
+{
+    int status = read_decrypted(decryptor, txn, type->name, ret_packed, err);
+    if (status == SR_OK && type->secret_name != NULL) {
+        status = read_decrypted(decryptor, txn, type->secret_name, ret_secret, err);
+    }
+    return status;
+}
+
+/* Make a version from bytes that come from outside, and check it. */
+static int decode_record(const struct sr_store *store, enum sr_system_record_id id,
+                         struct sr_bytes packed, struct sr_bytes secret,
+                         struct sr_system_record **ret, struct sr_err *err)
+{
+    const struct sr_system_record_type *type = &store->record_types[id];
+    if (secret.size != type->secret_bytes) {
+        return sr_err_set(err, SR_CORRUPT, "%s: a secret of %zu bytes", type->name, secret.size);
+    }
+    struct sr_system_record *record =
+        sr_system_record_new(packed, secret.size == 0 ? NULL : sr_system_record_secret_new(secret));
+    int status = type->check(store, record, err);
+    if (status != SR_OK) {
+        sr_system_record_unref(record);
+        return status;
+    }
+    *ret = record;
+    return SR_OK;
+}
+
+static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_id id,
+                    struct sr_err *err)
+{
+    const struct sr_system_record_type *type = &store->record_types[id];
+    struct sr_buf packed = {0};
+    struct sr_buf secret = {0};
+    struct sr_system_record *record = NULL;
+    int status = sr_system_record_read(type, &store->decryptor, txn, &packed, &secret, err);
+    if (status == SR_OK && packed.size > 0) {
+        status = decode_record(store, id, (struct sr_bytes){packed.data, packed.size},
+                               (struct sr_bytes){secret.data, secret.size}, &record, err);
+    }
+    sr_buf_close(&packed);
+    sr_buf_wipe(&secret);
+    if (status != SR_OK || record == NULL) {
+        return status;
+    }
+    store->system_records[id] = record;
+    store->durable_records[id] = sr_system_record_ref(record);
+    if (type->loaded != NULL) {
+        type->loaded(store, record);
+    }
+    return SR_OK;
+}
+
+int sr_system_records_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    int status = SR_OK;
+    for (unsigned id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+        status = load_one(store, txn, (enum sr_system_record_id)id, err);
+    }
+    sr_system_records_publish(store);
+    return status;
+}
+
+int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
+                            struct sr_system_record *const records[SR_SYSTEM_RECORDS],
+                            struct sr_err *err)
+{
+    int status = SR_OK;
+    for (size_t id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+        const struct sr_system_record_type *type = &store->record_types[id];
+        const struct sr_system_record *record = records[id];
+        const struct sr_system_record *durable = store->durable_records[id];
+        if (record == NULL || record == durable) {
+            continue;
+        }
+        status = sr_meta_put_encrypted(&store->lmdb, txn, type->name,
+                                       (struct sr_bytes){record->packed, record->size}, err);
+        if (status == SR_OK && record->secret != NULL &&
+            (durable == NULL || durable->secret != record->secret)) {
+            status = sr_meta_put_encrypted(
+                &store->lmdb, txn, type->secret_name,
+                (struct sr_bytes){record->secret->bytes, record->secret->size}, err);
+        }
+    }
+    return status;
+}
+
+/* ---- In the making, and published ---- */
+
+static void replace(struct sr_system_record **slot, struct sr_system_record *record)
+{
+    sr_system_record_unref(*slot);
+    *slot = record;
+}
+
+int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id,
+                            struct sr_bytes packed, struct sr_bytes secret, struct sr_err *err)
+{
+    sr_check(id < SR_SYSTEM_RECORDS);
+    struct sr_system_record *record = NULL;
+    int status = packed.size == 0 ? SR_OK : decode_record(store, id, packed, secret, &record, err);
+    if (status == SR_OK) {
+        replace(&store->system_records[id], record);
+    }
+    return status;
+}
+
+int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,
+                             enum sr_system_record_id id, struct sr_system_record *next,
+                             struct sr_err *err)
+{
+    sr_check(id < SR_SYSTEM_RECORDS);
+    const struct sr_system_record *before = store->system_records[id];
+    sr_check(next->epoch > (before == NULL ? 0 : before->epoch)); /* shows readers the change */
+    sr_check((next->secret != NULL) == (store->record_types[id].secret_name != NULL));
+    replace(&store->system_records[id], next);
+    sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
+    sr_statehash_system_record(hash, store->record_types[id].event,
+                               (struct sr_bytes){next->packed, next->size});
+    return sr_statehash_end(hash, store->apply.hash, err);
+}
+
+void sr_system_records_publish(struct sr_store *store)
+{
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        struct sr_system_record *record = store->system_records[id];
+        if (record == store->published_records[id]) {
+            continue;
+        }
+        replace(&store->published_records[id], sr_system_record_ref(record));
+        atomic_store(&store->record_epochs[id], record->epoch);
+        if (store->record_types[id].published != NULL) {
+            store->record_types[id].published(store, record);
+        }
+    }
+}
+
+struct sr_system_record *sr_system_record_published(struct sr_store *store,
+                                                    enum sr_system_record_id id)
+{
+    sr_check(id < SR_SYSTEM_RECORDS);
+    pthread_mutex_lock(&store->mutex);
+    struct sr_system_record *record = sr_system_record_ref(store->published_records[id]);
+    pthread_mutex_unlock(&store->mutex);
+    return record;
+}
+
+void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS],
+                           struct sr_system_record *ret[SR_SYSTEM_RECORDS])
+{
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        ret[id] = sr_system_record_ref(from[id]);
+    }
+}
+
+void sr_system_records_unref(struct sr_system_record *records[SR_SYSTEM_RECORDS])
+{
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        replace(&records[id], NULL);
+    }
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What an incremental backup holds: everything that changed after one revision and up to another,
+ * as a stream of chunks. It has all versions in the order of their revisions, deletions included,
+ * and the requests that were answered in that span. Apply it to a state at or after the first
+ * revision, and you get the state at the last one (storage/backup/restore/staging.h).
+ *
+ *   header ──► leases ──► audit ──► (mark ──► versions up to it)* ──► requests ──► trailer
+ *
+ * A snapshot (storage/snapshot/snapshot.h) may leave out what compaction would remove. This stream
+ * may not: if a deletion were missing, the deleted key would come back. So the reader refuses to
+ * begin where something has been compacted away, and compaction waits while it reads.
+ */
+#ifndef SR_STORAGE_SNAPSHOT_INCREMENTAL_H
+#define SR_STORAGE_SNAPSHOT_INCREMENTAL_H
+
+#include "storage/audit/block.h"
+#include "storage/snapshot/snapshot.h"
+
+/* The store had reached @revision, and no later one, at @time_ms. A restore to a point in time
+ * relies on these marks. */
+struct sr_time_marker {
+    int64_t revision;
+    uint64_t time_ms;
+};
+
+struct sr_incremental_reader;
+
+struct sr_incremental_info {
+    int64_t since;
+    int64_t until;
+    uint64_t index; /* of the flush that was read: the one that wrote @until, or a later one */
+    uint64_t term;
+    int64_t compact_revision; /* at that flush, but at most @until */
+    bool at_point;            /* @until is the last revision of that flush, and the hash is known */
+    uint8_t state_hash[32];   /* zeros unless @at_point */
+    struct sr_audit_span audit; /* the entries that the stream has; zeros: there is no audit log */
+};
+
+struct sr_incremental_bounds {
+    int64_t since;        /* the revisions after this one */
+    int64_t until_max;    /* 0: no bound */
+    uint64_t audit_since; /* and the entries of the audit log after this one */
+};
+
+/* Begin to read what @store has flushed within @bounds. @markers and @time_ms are as in struct
+ * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed.
+ * SR_REJECTED: compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT:
+ * there are too many readers or views. Any other status: the store failed. */
+int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
+                               const struct sr_time_marker *markers, size_t marker_count,
+                               uint64_t time_ms, struct sr_incremental_reader **ret,
+                               struct sr_err *err);
+void sr_incremental_reader_info(const struct sr_incremental_reader *reader,
+                                struct sr_incremental_info *ret);
+/* Name @cluster_id in the header instead of the store's own cluster. Call it before the first
+ * chunk. */
+void sr_incremental_reader_set_cluster_id(struct sr_incremental_reader *reader,
+                                          uint64_t cluster_id);
+/* Works as sr_snapshot_reader_next. */
+int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,
+                               struct sr_err *err);
+void sr_incremental_reader_close(
+    struct sr_incremental_reader *reader); /* before the store; NULL is fine */
+
+#endif

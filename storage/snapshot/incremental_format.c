@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Packs and unpacks the header and the marks of a stream of changes. Versions, requests and the
+ * trailer are in format.c, because a snapshot has them too.
+ */
+#include "storage/snapshot/incremental_format.h"
+
+#define MAGIC       "SRCHANGE"
+#define MAGIC_BYTES 8
+#define FLAGS_KNOWN                                                                                \
+    (SR_INCREMENTAL_FLAG_SINCE | SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_AUDIT)
+
+void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
+{
+    const struct sr_incremental_info *info = &header->info;
+
+    sr_buf_append_u8(out, SR_INCREMENTAL_HEADER);
+    sr_buf_append(out, MAGIC, MAGIC_BYTES);
+    sr_buf_append_u32(out, SR_INCREMENTAL_FORMAT);
+    sr_buf_append_u32(out, 0);
+    sr_buf_append_u32(out, (header->has_since ? SR_INCREMENTAL_FLAG_SINCE : 0) |
+                               (header->has_leases ? SR_INCREMENTAL_FLAG_LEASES : 0) |
+                               (header->has_audit ? SR_INCREMENTAL_FLAG_AUDIT : 0));
+    sr_buf_append_u64(out, header->cluster_id);
+    sr_buf_append_u64(out, (uint64_t)info->since);
+    sr_buf_append_u64(out, (uint64_t)info->until);
+    sr_buf_append_u64(out, info->index);
+    sr_buf_append_u64(out, info->term);
+    sr_buf_append_u64(out, (uint64_t)info->compact_revision);
+    sr_buf_append_u8(out, info->at_point);
+    sr_buf_append(out, info->state_hash, sizeof(info->state_hash));
+    if (header->has_audit) {
+        sr_audit_span_pack(&info->audit, out);
+        sr_audit_span_pack(&header->audit_log, out);
+        sr_buf_append_u32(out, (uint32_t)header->audit_record.size);
+        sr_buf_append(out, header->audit_record.data, header->audit_record.size);
+    }
+}
+
+/* Magic, format and flags. */
+static int check_start(struct sr_reader *reader, struct sr_incremental_header *ret,
+                       struct sr_err *err)
+{
+    uint8_t kind = sr_read_u8(reader);
+    struct sr_bytes magic = sr_read_bytes(reader, MAGIC_BYTES);
+    uint32_t format = sr_read_u32(reader);
+    uint32_t incompatible;
+
+    (void)sr_read_u32(reader); /* compatible */
+    incompatible = sr_read_u32(reader);
+    if (reader->failed || kind != SR_INCREMENTAL_HEADER ||
+        !sr_bytes_equal(magic, (struct sr_bytes){(const uint8_t *)MAGIC, MAGIC_BYTES})) {
+        return sr_err_set(err, SR_CORRUPT, "no header of changes");
+    }
+    if (format != SR_INCREMENTAL_FORMAT || (incompatible & ~FLAGS_KNOWN) != 0) {
+        return sr_err_set(err, SR_FORMAT, "changes of format %u, features 0x%x", (unsigned)format,
+                          (unsigned)incompatible);
+    }
+    ret->has_since = (incompatible & SR_INCREMENTAL_FLAG_SINCE) != 0;
+    ret->has_audit = (incompatible & SR_INCREMENTAL_FLAG_AUDIT) != 0;
+    ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
+    return SR_OK;
+}
+
+int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
+                                 struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
+    struct sr_incremental_header header = {0};
+    struct sr_incremental_info *info = &header.info;
+    uint8_t at_point;
+    int status = check_start(&reader, &header, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    header.cluster_id = sr_read_u64(&reader);
+    info->since = (int64_t)sr_read_u64(&reader);
+    info->until = (int64_t)sr_read_u64(&reader);
+    info->index = sr_read_u64(&reader);
+    info->term = sr_read_u64(&reader);
+    info->compact_revision = (int64_t)sr_read_u64(&reader);
+    at_point = sr_read_u8(&reader);
+    info->at_point = at_point == 1;
+    sr_read_copy(&reader, info->state_hash, sizeof(info->state_hash));
+    if (header.has_audit) {
+        sr_audit_span_read(&reader, &info->audit);
+        sr_audit_span_read(&reader, &header.audit_log);
+        header.audit_record = sr_read_bytes(&reader, sr_read_u32(&reader));
+    }
+    if (reader.failed || sr_reader_left(&reader) > 0 || at_point > 1 || info->since < 0 ||
+        info->since > info->until || (info->since == info->until && !header.has_audit) ||
+        info->until == INT64_MAX || info->index == 0 || info->compact_revision < -1 ||
+        info->compact_revision > info->until) {
+        return sr_err_set(err, SR_CORRUPT, "impossible header of changes");
+    }
+    *ret = header;
+    return SR_OK;
+}
+
+void sr_time_marker_pack(const struct sr_time_marker *marker, struct sr_buf *out)
+{
+    sr_buf_append_u8(out, SR_INCREMENTAL_MARKER);
+    sr_buf_append_u64(out, (uint64_t)marker->revision);
+    sr_buf_append_u64(out, marker->time_ms);
+}
+
+int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
+
+    (void)sr_read_u8(&reader); /* its kind */
+    ret->revision = (int64_t)sr_read_u64(&reader);
+    ret->time_ms = sr_read_u64(&reader);
+    if (reader.failed || sr_reader_left(&reader) > 0 || ret->revision < 1) {
+        return sr_err_set(err, SR_CORRUPT, "impossible mark");
+    }
+    return SR_OK;
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The bytes of a stream of changes. As in a snapshot (storage/snapshot/format.h), a chunk is one
+ * byte for its kind, then records up to its end. Versions, requests and trailer have the same
+ * format as there. Integers are big-endian. Inside storage/ only.
+ *
+ *   'C' header   magic 8, format u32, compatible u32, incompatible u32, cluster u64;
+ *                since u64, until u64, index u64, term u64, compact revision u64,
+ *                at point u8, state hash 32;
+ *                with incompatible flag 64: the span of the audit entries here, the span of the
+ *                whole log, size u32 and audit record. Then until may be since
+ *   'L' leases   those granted at since or later, that there still are (leases.h); only with
+ *                incompatible flag 2
+ *   'A' audit    the blocks of those entries
+ *   'M' mark     revision u64, time u64: the store had the versions that follow, up to this
+ *                revision, at this time
+ *   'V' versions all of them, of every revision after since and up to until
+ *   'R' requests those answered at a revision after since and up to until;
+ *                with incompatible flag 1 also those answered at since
+ *   'T' trailer  requests u64, versions u64, bytes of the chunks before u64
+ *
+ * Flag 1 exists because a request that changes nothing does not raise the revision. It may have
+ * been answered at since, but after the previous backup was made.
+ */
+#ifndef SR_STORAGE_SNAPSHOT_INCREMENTAL_FORMAT_H
+#define SR_STORAGE_SNAPSHOT_INCREMENTAL_FORMAT_H
+
+#include "storage/snapshot/incremental.h"
+
+#define SR_INCREMENTAL_FORMAT 1
+
+/* An incompatible flag. It needs feature level 4. */
+#define SR_INCREMENTAL_FLAG_SINCE 1u
+/* Another, of feature level 5. */
+#define SR_INCREMENTAL_FLAG_LEASES 2u
+/* Another, of feature level 7. */
+#define SR_INCREMENTAL_FLAG_AUDIT 64u
+
+enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C', SR_INCREMENTAL_MARKER = 'M' };
+
+struct sr_incremental_header {
+    uint64_t cluster_id;
+    bool has_since; /* requests that were answered at since are included */
+    bool has_leases;
+    bool has_audit;
+    struct sr_audit_span audit_log; /* all of it */
+    struct sr_bytes audit_record;   /* not owned */
+    struct sr_incremental_info info;
+};
+void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);
+/* @chunk is the whole chunk. SR_CORRUPT, SR_FORMAT. */
+int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
+                                 struct sr_err *err);
+
+void sr_time_marker_pack(const struct sr_time_marker *marker, struct sr_buf *out);
+int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, struct sr_err *err);
+
+#endif

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes the entries. A command has one unless it is named here as routine. So a change and its
+ * entry are one step, and every node makes the same chain.
+ */
+#include "storage/state/audit/audit_apply.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "storage/audit/key_list.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/state_hash.h"
+#include "storage/state/apply_internal.h"
+
+/* A command that was rejected before it ran must not take much room. */
+#define REJECTED_KEYS_BYTES_MAX 1024
+
+_Static_assert(SR_AUDIT_KEYS_BYTES_MAX > 2 * SR_KEY_BYTES_MAX + 16, "an entry holds any range");
+
+#define EVENT_BLOCK 10 /* in the state hash */
+
+static struct sr_bytes content_of(const struct sr_buf *buf)
+{
+    return (struct sr_bytes){buf->data, buf->size};
+}
+
+static bool has_cached_flag(const struct sr_store *store, unsigned field)
+{
+    return store->system_records[SR_SYSTEM_AUDIT] != NULL &&
+           store->system_records[SR_SYSTEM_AUDIT]->cached[field] != 0;
+}
+
+int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
+{
+    struct sr_apply_context *context = store->apply_context;
+    if (context->audit.builder.count == 0) {
+        return SR_OK;
+    }
+    struct sr_audit_block block = sr_audit_builder_finish(
+        &context->audit.builder, &store->apply.audit.head, sr_audit_salt_key(store));
+    sr_audit_append(store, &block);
+    sr_statehash_begin(context->hash, store->apply.hash, store->apply.revision);
+    sr_statehash_system_record(context->hash, EVENT_BLOCK,
+                               (struct sr_bytes){block.end.hash, SR_AUDIT_HASH_BYTES});
+    return sr_statehash_end(context->hash, store->apply.hash, err);
+}
+
+int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err)
+{
+    struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
+    char continued[80];
+    struct sr_bytes *keys = &entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader rest = sr_reader_of(keys->data, keys->size);
+    int status = SR_OK;
+    entry->revision = (uint64_t)store->apply.revision;
+    for (;;) {
+        *keys = sr_audit_keys_take(&rest, SR_AUDIT_FIELD_BYTES_MAX);
+        if (sr_audit_builder_add(&store->apply_context->audit.builder, entry)) {
+            status = sr_audit_end_block(store, err);
+        }
+        if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {
+            entry->fields[SR_AUDIT_OPERATION] = operation;
+            return status;
+        }
+        (void)snprintf(continued, sizeof(continued), "%.*s.continued", (int)operation.size,
+                       (const char *)operation.data);
+        entry->fields[SR_AUDIT_OPERATION] = sr_bytes_of(continued);
+    }
+}
+
+void sr_audit_before(struct sr_store *store)
+{
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    audit->is_enabled = has_cached_flag(store, SR_AUDIT_ENABLED);
+    audit->skip_entry = false;
+    sr_audit_description_clear(&audit->description);
+}
+
+/* An entry for an incremental backup would make the next one due. Only full ones date an entry of
+ * the catalogue. */
+static bool is_routine_backup(const Strongroom__BackupChange *command)
+{
+    switch (command->change_case) {
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
+        return !command->complete->sets_entry_time;
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* What nodes do all day by themselves. */
+static bool is_routine(const Strongroom__Command *command, bool has_keys)
+{
+    switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_CLUSTER:
+        return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK ||
+               command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
+    case STRONGROOM__COMMAND__OPERATION_BACKUP:
+        return is_routine_backup(command->backup);
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET &&
+               command->erasure->target->error[0] != 0;
+    case STRONGROOM__COMMAND__OPERATION_LEASE:
+        return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE && !has_keys;
+    case STRONGROOM__COMMAND__OPERATION_AUTH:
+        return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
+    case STRONGROOM__COMMAND__OPERATION_REVISION_TIME:
+        return true;
+    default:
+        return false;
+    }
+}
+
+static void fill_from_event(const Strongroom__V1__AuditEvent *event, struct sr_bytes *fields)
+{
+    fields[SR_AUDIT_OPERATION] = sr_bytes_of(event->operation);
+    fields[SR_AUDIT_USER] = sr_bytes_of(event->user);
+    fields[SR_AUDIT_OUTCOME] = sr_bytes_of(event->outcome);
+    fields[SR_AUDIT_DETAIL] = (struct sr_bytes){event->detail.data, event->detail.len};
+    fields[SR_AUDIT_KEYS] = (struct sr_bytes){event->keys.data, event->keys.len};
+}
+
+static void describe_command(struct sr_audit_description *description,
+                             const Strongroom__Command *command, enum sr_api_error error)
+{
+    if (description->operation.size > 0) {
+        return;
+    }
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) { /* as below, but sooner */
+        sr_buf_append(&description->operation, "put", strlen("put"));
+        (void)sr_audit_keys_of(&description->keys, &command->put->base);
+        return;
+    }
+    const ProtobufCMessage *operation = sr_audit_describe_choice(description, &command->base);
+    bool has_path = command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
+                    (error == SR_API_NONE || description->keys.size > 0);
+    if (operation != NULL) {
+        (void)sr_audit_describe_choice(description, operation);
+    }
+    if (operation != NULL && !has_path && description->detail.size == 0) {
+        sr_audit_describe(description, operation);
+    }
+}
+
+/* Whether @error is decided before a command runs. Any other error can tell its client what the
+ * compares of a transaction found. */
+static bool is_rejected_early(enum sr_api_error error)
+{
+    return error == SR_API_PERMISSION_DENIED || error == SR_API_USER_EMPTY ||
+           error == SR_API_INVALID_TOKEN || error == SR_API_REQUEST_ID_REUSED ||
+           error == SR_API_NO_SPACE || error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS;
+}
+
+static void fill_from_command(struct sr_audit_description *description,
+                              const Strongroom__Command *command, enum sr_api_error error,
+                              struct sr_bytes *fields)
+{
+    describe_command(description, command, error);
+    if (is_rejected_early(error) &&
+        sr_audit_keys_truncate(&description->keys, REJECTED_KEYS_BYTES_MAX)) {
+        sr_audit_detail(description, "more_keys", "1");
+    }
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
+        command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN) {
+        fields[SR_AUDIT_USER] = sr_bytes_of(command->auth->login->user);
+    } else if (command->user != NULL) {
+        fields[SR_AUDIT_USER] = sr_bytes_of(command->user->user);
+    }
+    fields[SR_AUDIT_OPERATION] = content_of(&description->operation);
+    fields[SR_AUDIT_OUTCOME] = sr_bytes_of(sr_audit_outcome(error));
+    fields[SR_AUDIT_DETAIL] = content_of(&description->detail);
+    fields[SR_AUDIT_KEYS] = content_of(&description->keys);
+}
+
+void sr_audit_duplicate(struct sr_store *store, const struct sr_outcome *first)
+{
+    static const char operation[] = "repeated";
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    audit->skip_entry = first->body.size == 0;
+    sr_buf_append(&audit->description.operation, operation, sizeof(operation) - 1);
+    sr_audit_detail(&audit->description, "first_revision", "%" PRId64, first->revision);
+}
+
+int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
+                   enum sr_api_error error, struct sr_err *err)
+{
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    if ((!audit->is_enabled && !has_cached_flag(store, SR_AUDIT_ENABLED)) || audit->skip_entry ||
+        is_routine(command, audit->description.keys.size > 0)) {
+        return SR_OK;
+    }
+    /* Only the node that answers finds an answer too large. The command took effect on all. */
+    if (error == SR_API_RESULT_NOT_STORED || error == SR_API_RESPONSE_TOO_LARGE) {
+        error = SR_API_NONE;
+    }
+    struct sr_audit_entry entry = {.time_ms = command->wall_ms};
+    struct sr_reader client = sr_reader_of(command->client.data, command->client.len);
+    entry.fields[SR_AUDIT_ACTOR] = sr_bytes_of(command->actor);
+    entry.fields[SR_AUDIT_SERIAL] = sr_read_bytes(&client, sr_read_u8(&client));
+    entry.fields[SR_AUDIT_ADDRESS] = sr_read_bytes(&client, sr_reader_left(&client));
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT &&
+        command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
+        fill_from_event(command->audit->event, entry.fields);
+    } else {
+        fill_from_command(&audit->description, command, error, entry.fields);
+    }
+    return sr_audit_add_entry(store, &entry, err);
+}

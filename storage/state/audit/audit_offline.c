@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Appends each entry as a block of its own, with the functions that apply uses.
+ */
+#include "storage/state/audit/audit_offline.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "storage/audit/key_list.h"
+#include "storage/state/apply_internal.h"
+
+static int append(struct sr_store *store, const struct sr_audit_origin *origin,
+                  const char *operation, const struct sr_buf *detail, struct sr_bytes keys,
+                  struct sr_err *err)
+{
+    struct sr_audit_entry entry = {.time_ms = origin->time_ms,
+                                   .fields = {[SR_AUDIT_OPERATION] = sr_bytes_of(operation),
+                                              [SR_AUDIT_ACTOR] = sr_bytes_of(origin->actor),
+                                              [SR_AUDIT_ADDRESS] = sr_bytes_of(origin->host),
+                                              [SR_AUDIT_OUTCOME] = sr_bytes_of("ok"),
+                                              [SR_AUDIT_DETAIL] = {detail->data, detail->size},
+                                              [SR_AUDIT_KEYS] = keys}};
+    int status = sr_audit_add_entry(store, &entry, err);
+    return status == SR_OK ? sr_audit_end_block(store, err) : status;
+}
+
+int sr_store_flush_offline(struct sr_store *store, struct sr_err *err)
+{
+    store->apply.subjects = sr_subjects_point(store->subjects);
+    sr_store_publish(store, store->apply.applied_index);
+    store->frozen_index = 0;
+    (void)sr_store_freeze(store, true);
+    return sr_store_flush(store, err);
+}
+
+int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin *origin,
+                           struct sr_err *err)
+{
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
+    if (origin->operation == NULL ||
+        !(system_record == NULL ? origin->starts_log
+                                : system_record->cached[SR_AUDIT_RESTORED] != 0)) {
+        return SR_OK;
+    }
+    struct sr_audit_description description = {0};
+    uint64_t from = 0;
+    (void)sr_apply_context_of(store);
+    int status = sr_audit_inherit(store, &from, err);
+    sr_buf_append(&description.detail, origin->detail, strlen(origin->detail));
+    if (from != 0) {
+        sr_audit_detail(&description, "from_cluster", "%016" PRIx64, from);
+    }
+    sr_audit_detail(&description, "cluster", "%016" PRIx64, store->options.cluster_id);
+    sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_PUT, (struct sr_bytes){0});
+    if (status == SR_OK) {
+        status = append(store, origin, origin->operation, &description.detail,
+                        (struct sr_bytes){description.keys.data, description.keys.size}, err);
+    }
+    sr_audit_description_close(&description);
+    return status == SR_OK ? sr_store_flush_offline(store, err) : status;
+}
+
+int sr_audit_record_deletion(struct sr_store *store, const struct sr_audit_origin *origin,
+                             const char *cause, struct sr_bytes keys, struct sr_err *err)
+{
+    if (origin->operation == NULL || store->system_records[SR_SYSTEM_AUDIT] == NULL ||
+        keys.size == 0) {
+        return SR_OK;
+    }
+    struct sr_audit_description description = {0};
+    (void)sr_apply_context_of(store);
+    sr_audit_detail(&description, "cause", "%s", cause);
+    int status = append(store, origin, "restore.delete", &description.detail, keys, err);
+    sr_audit_description_close(&description);
+    return status;
+}

@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes proofs and marks from what this node has, with the key that signs backups.
+ */
+#include <string.h>
+
+#include "storage/audit/checkpoint.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/audit/audit.h"
+#include "storage/state/backup/backups.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+/* ---- Proofs ---- */
+
+struct builder {
+    Strongroom__V1__AuditCheckpoint checkpoint;
+    struct sr_audit_link found[SR_AUDIT_LINKS_MAX];
+    Strongroom__V1__AuditLink links[SR_AUDIT_LINKS_MAX];
+    Strongroom__V1__AuditLink *link_list[SR_AUDIT_LINKS_MAX];
+    Strongroom__RetiredKey previous[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__RetiredKey *previous_list[SR_BACKUP_RETIRED_KEYS_MAX];
+};
+
+/* The head alone shows that a chain was written anew. Links at even distances show from where. */
+static int add_links(struct builder *builder, struct sr_view *view, struct sr_err *err)
+{
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    uint64_t last = cursor.span.base.number;
+    uint64_t step = (cursor.span.head.number - last) / SR_AUDIT_LINKS_MAX + 1;
+    int status = SR_OK;
+    builder->checkpoint.links = builder->link_list;
+    for (uint64_t i = 1; status == SR_OK && i <= SR_AUDIT_LINKS_MAX; i++) {
+        status = sr_audit_seek(&cursor, cursor.span.base.number + i * step, err);
+        if (status == SR_OK && cursor.at.number > last) {
+            size_t at = builder->checkpoint.n_links++;
+            last = cursor.at.number;
+            builder->found[at] = cursor.at;
+            strongroom__v1__audit_link__init(&builder->links[at]);
+            builder->links[at].number = last;
+            builder->links[at].hash =
+                (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, builder->found[at].hash};
+            builder->link_list[at] = &builder->links[at];
+        }
+    }
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+static int sign_checkpoint(struct sr_store *store, struct builder *builder, struct sr_buf *out,
+                           struct sr_err *err)
+{
+    struct sr_backup_secret *secret = NULL;
+    Strongroom__BackupCatalog *record = NULL;
+    int status = sr_store_backup_secret(store, &secret, err);
+    status = status == SR_OK ? sr_store_catalog(store, &record, err) : status;
+    builder->checkpoint.retired_keys = builder->previous_list;
+    for (size_t i = 0; status == SR_OK && i < record->n_retired_keys &&
+                       memcmp(record->retired_keys[i]->public_key.data, secret->public_key,
+                              SR_SIGNING_BYTES) != 0;
+         i++) {
+        strongroom__retired_key__init(&builder->previous[i]);
+        builder->previous[i].public_key = record->retired_keys[i]->public_key;
+        builder->previous[i].signature = record->retired_keys[i]->signature;
+        builder->previous_list[builder->checkpoint.n_retired_keys++] = &builder->previous[i];
+    }
+    status = status == SR_OK
+                 ? sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err)
+                 : status;
+    strongroom__backup_catalog__free_unpacked(record, NULL);
+    sr_backup_secret_free(secret);
+    return status;
+}
+
+int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
+                             struct sr_err *err)
+{
+    struct builder builder = {.checkpoint = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT};
+    Strongroom__V1__AuditState *record = sr_store_audit(store);
+    struct sr_view *view = NULL;
+    int status = sr_view_open(store, &view, err);
+    if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
+        status = sr_err_set(err, SR_NOT_FOUND, "the audit record has just changed");
+    }
+    status = status == SR_OK ? add_links(&builder, view, err) : status;
+    sr_view_close(view);
+    if (status == SR_OK && builder.checkpoint.n_links > 0) {
+        builder.checkpoint.cluster_id = store->options.cluster_id;
+        builder.checkpoint.member_id = store->options.member_id;
+        builder.checkpoint.time_ms = now_ms;
+        builder.checkpoint.prune_record = record->prune_record;
+        builder.checkpoint.expiry_record = record->expiry_record;
+        status = sign_checkpoint(store, &builder, out, err);
+    }
+    sr_audit_state_free(record);
+    return sr_audit_fail_if_corrupt(store, status, err);
+}
+
+/* ---- Marks ---- */
+
+static void keep_newest(void *arg, const struct sr_audit_entry *entry)
+{
+    uint64_t *newest_ms = arg;
+    *newest_ms = entry->time_ms > *newest_ms ? entry->time_ms : *newest_ms;
+}
+
+/* Pruning is an entry itself. So it waits until the first block is overdue by @slack_ms. */
+static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_ms,
+                        uint64_t slack_ms, uint64_t until_max, struct sr_audit_link *ret,
+                        struct sr_err *err)
+{
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    struct sr_audit_block block;
+    int status = SR_OK;
+    for (size_t i = 0; i < SR_AUDIT_MARK_BLOCKS_MAX && cursor.at.number < cursor.span.head.number;
+         i++) {
+        uint64_t newest_ms = 0;
+        status = sr_audit_next(&cursor, &block, err);
+        status =
+            status == SR_OK ? sr_audit_block_each(&block, keep_newest, &newest_ms, err) : status;
+        if (status == SR_OK && newest_ms > now_ms) {
+            continue; /* a clock was wrong: it expires with the blocks after it */
+        }
+        if (status != SR_OK || block.end.number > until_max ||
+            newest_ms >= before_ms - (ret->number == 0 ? slack_ms : 0)) {
+            break;
+        }
+        *ret = block.end;
+    }
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+/* The same for entries that were moved. */
+static void find_expired_moved(const Strongroom__V1__AuditState *record, uint64_t now_ms,
+                               uint64_t before_ms, uint64_t until_max, struct sr_audit_link *ret)
+{
+    for (size_t i = 0; i < record->n_moved; i++) {
+        const Strongroom__V1__AuditMoved *group = record->moved[i];
+        if (group->newest_ms > now_ms) {
+            continue; /* a clock was wrong: it expires with the groups after it */
+        }
+        if (group->number > until_max || group->newest_ms >= before_ms ||
+            group->hash.len != sizeof(ret->hash)) {
+            return;
+        }
+        ret->number = group->number;
+        memcpy(ret->hash, group->hash.data, sizeof(ret->hash));
+    }
+}
+
+/* Moved entries expire first, unless a wrong clock has dated all of them in the future. */
+static bool waits_for_moved(const Strongroom__V1__AuditState *record, uint64_t now_ms)
+{
+    bool waits = false;
+    for (size_t i = 0; i < record->n_moved; i++) {
+        waits |= record->moved[i]->newest_ms <= now_ms;
+    }
+    return waits;
+}
+
+int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+                               uint64_t until_max, struct sr_buf *out, struct sr_err *err)
+{
+    uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
+    struct sr_backup_secret *secret = NULL;
+    struct sr_audit_link base = {0};
+    struct sr_view *view = NULL;
+    if (now_ms <= retention_ms || now_ms - retention_ms <= slack_ms) {
+        return SR_OK;
+    }
+    int status = sr_view_open(store, &view, err);
+    Strongroom__V1__AuditState *record = sr_store_audit(store); /* not older than the view */
+    if (waits_for_moved(record, now_ms)) {
+        find_expired_moved(record, now_ms, now_ms - retention_ms, until_max, &base);
+    } else if (status == SR_OK) {
+        status = find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, &base, err);
+    }
+    sr_audit_state_free(record);
+    sr_view_close(view);
+    if (status == SR_OK && base.number > 0) {
+        status = sr_store_backup_secret(store, &secret, err);
+        status = status == SR_OK ? sr_audit_prune_record_sign(&base, secret->signing_seed, out, err)
+                                 : status;
+    }
+    sr_backup_secret_free(secret);
+    return sr_audit_fail_if_corrupt(store, status, err);
+}

@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The record of the audit log, and the commands that change it: the policy, pruning, and moving.
+ */
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/level.h"
+#include "storage/audit/checkpoint.h"
+#include "storage/encryption/aead.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/apply_internal.h"
+#include "storage/state/audit/audit.h"
+#include "storage/state/backup/backups.h"
+
+/* Moved entries expire in groups, each of which spans this fraction of the retention. */
+#define MOVED_GROUPS 128
+/* If nothing expires for a long time, the last group grows instead of the record. */
+#define MOVED_GROUPS_MAX ((size_t)2 * MOVED_GROUPS)
+
+/* ---- The record ---- */
+
+static int check_feature_level(const struct sr_store *store, struct sr_err *err)
+{
+    return store->options.feature_level >= SR_FEATURE_LEVEL_AUDIT
+               ? SR_OK
+               : sr_err_set(err, SR_FORMAT,
+                            "the audit log needs feature level %d, but this node acts at level %u",
+                            SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
+}
+
+int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                         struct sr_err *err)
+{
+    Strongroom__V1__AuditState *state =
+        strongroom__v1__audit_state__unpack(NULL, system_record->size, system_record->packed);
+    bool is_valid = state != NULL && state->epoch > 0 && state->policy != NULL;
+    if (is_valid) {
+        system_record->epoch = state->epoch;
+        system_record->cached[SR_AUDIT_ENABLED] = state->policy->enabled != 0;
+        system_record->cached[SR_AUDIT_RESTORED] = state->cluster_id != store->options.cluster_id;
+    }
+    sr_audit_state_free(state);
+    return is_valid ? check_feature_level(store, err)
+                    : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
+}
+
+static Strongroom__V1__AuditState *unpack(const struct sr_system_record *system_record)
+{
+    static const uint8_t empty_policy[] = {0x12, 0};
+    Strongroom__V1__AuditState *state =
+        system_record != NULL
+            ? strongroom__v1__audit_state__unpack(NULL, system_record->size, system_record->packed)
+            : strongroom__v1__audit_state__unpack(NULL, sizeof(empty_policy), empty_policy);
+    sr_check(state != NULL);
+    return state;
+}
+
+uint64_t sr_store_audit_epoch(const struct sr_store *store)
+{
+    return atomic_load(&store->record_epochs[SR_SYSTEM_AUDIT]);
+}
+
+Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store)
+{
+    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_AUDIT);
+    Strongroom__V1__AuditState *state = unpack(system_record);
+    sr_system_record_unref(system_record);
+    return state;
+}
+
+void sr_audit_state_free(Strongroom__V1__AuditState *state)
+{
+    strongroom__v1__audit_state__free_unpacked(state, NULL);
+}
+
+const uint8_t *sr_audit_salt_key(struct sr_store *store)
+{
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
+    if (system_record != NULL && system_record->epoch != audit->salt_epoch) {
+        Strongroom__V1__AuditState *state = unpack(system_record);
+        if (state->salt_key.len == sizeof(audit->salt_key)) {
+            memcpy(audit->salt_key, state->salt_key.data, sizeof(audit->salt_key));
+        }
+        audit->salt_epoch = system_record->epoch;
+        sr_audit_state_free(state);
+    }
+    return audit->salt_key;
+}
+
+static int install(struct sr_store *store, Strongroom__V1__AuditState next, struct sr_err *err)
+{
+    next.epoch++;
+    next.cluster_id = store->options.cluster_id;
+    uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
+    struct sr_system_record *system_record = sr_system_record_new(
+        (struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
+    sr_free(packed);
+    sr_check(sr_audit_state_check(store, system_record, err) == SR_OK);
+    return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_AUDIT,
+                                    system_record, err);
+}
+
+int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err)
+{
+    Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
+    *ret_cluster_id = state->cluster_id;
+    Strongroom__V1__AuditState next = *state;
+    uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+    if (next.salt_key.len == 0) {
+        sr_random_bytes(random, sizeof(random));
+        next.salt_key = (ProtobufCBinaryData){sizeof(random), random};
+    }
+    int status = install(store, next, err);
+    sr_audit_state_free(state);
+    return status;
+}
+
+/* ---- The policy ---- */
+
+static bool has_prefix(const Strongroom__V1__AuditPolicy *policy, const char *prefix)
+{
+    for (size_t i = 0; i < policy->n_read_prefixes; i++) {
+        if (strncmp(prefix, policy->read_prefixes[i], strlen(policy->read_prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
+                              const Strongroom__V1__AuditPolicy *requested)
+{
+    bool includes = policy->enabled && policy->retention_ms >= requested->retention_ms;
+    for (size_t i = 0; includes && i < requested->n_read_prefixes; i++) {
+        includes = has_prefix(policy, requested->read_prefixes[i]);
+    }
+    return includes || !requested->enabled;
+}
+
+void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested)
+{
+    Strongroom__V1__AuditState *state = sr_store_audit(store);
+    sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
+    sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
+    sr_gauge_set(&store->metrics.audit_policy_incomplete,
+                 !sr_audit_policy_includes(state->policy, requested));
+    sr_audit_state_free(state);
+}
+
+/* Add @more to @policy, which has room for all prefixes that it may have. False: too much. */
+static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__AuditPolicy *more)
+{
+    if (!more->enabled) {
+        return true;
+    }
+    policy->enabled = true;
+    policy->retention_ms =
+        more->retention_ms > policy->retention_ms ? more->retention_ms : policy->retention_ms;
+    for (size_t i = 0; i < more->n_read_prefixes; i++) {
+        if (policy->n_read_prefixes == SR_AUDIT_POLICY_READS_MAX ||
+            strlen(more->read_prefixes[i]) > SR_AUDIT_PREFIX_BYTES_MAX) {
+            return false;
+        }
+        if (!has_prefix(policy, more->read_prefixes[i])) {
+            policy->read_prefixes[policy->n_read_prefixes++] = more->read_prefixes[i];
+        }
+    }
+    return true;
+}
+
+static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
+                      const Strongroom__V1__AuditPolicy *requested, bool extends,
+                      enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    char *reads[SR_AUDIT_POLICY_READS_MAX];
+    Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
+    policy.read_prefixes = reads;
+    if ((extends && !merge(&policy, next.policy)) || !merge(&policy, requested)) {
+        *ret_error = SR_API_REQUEST_TOO_LARGE;
+    }
+    audit->skip_entry =
+        *ret_error != SR_API_NONE || (sr_audit_policy_includes(next.policy, &policy) &&
+                                      sr_audit_policy_includes(&policy, next.policy));
+    if (audit->skip_entry) {
+        return SR_OK;
+    }
+    if (!policy.enabled) {
+        sr_audit_detail(&audit->description, "enabled", "0");
+    }
+    sr_audit_describe(&audit->description, &policy.base);
+    next.policy = &policy;
+    next.policy_epoch = next.epoch + 1;
+    next.expired = 0; /* it was judged by another retention */
+    return install(store, next, err);
+}
+
+/* ---- Pruning ---- */
+
+static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNING_BYTES])
+{
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_CATALOG];
+    Strongroom__BackupCatalog *state =
+        system_record == NULL
+            ? NULL
+            : strongroom__backup_catalog__unpack(NULL, system_record->size, system_record->packed);
+    bool matches = state != NULL &&
+                   sr_bytes_equal((struct sr_bytes){state->public_key.data, state->public_key.len},
+                                  (struct sr_bytes){key, SR_SIGNING_BYTES});
+    strongroom__backup_catalog__free_unpacked(state, NULL);
+    return matches;
+}
+
+static bool is_single_member(const struct sr_store *store)
+{
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
+    Strongroom__Membership *state =
+        system_record == NULL
+            ? NULL
+            : strongroom__membership__unpack(NULL, system_record->size, system_record->packed);
+    bool matches = state != NULL && state->n_members == 1;
+    strongroom__membership__free_unpacked(state, NULL);
+    return matches;
+}
+
+static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link, bool *ret,
+                       struct sr_err *err)
+{
+    struct sr_view *view = sr_writer_view(store);
+    if (view->open_status != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    int status = sr_audit_seek(&cursor, link->number, err);
+    *ret = status == SR_OK && sr_audit_link_equal(&cursor.at, link);
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+/* How many groups of moved entries end at or before the entry @number. */
+static size_t count_moved(const Strongroom__V1__AuditState *state, uint64_t number)
+{
+    size_t count = 0;
+    while (count < state->n_moved && state->moved[count]->number <= number) {
+        count++;
+    }
+    return count;
+}
+
+static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_audit_link *link)
+{
+    size_t count = count_moved(state, link->number);
+    const Strongroom__V1__AuditMoved *last = count > 0 ? state->moved[count - 1] : NULL;
+    return last != NULL && last->number == link->number &&
+           sr_bytes_equal((struct sr_bytes){last->hash.data, last->hash.len},
+                          (struct sr_bytes){link->hash, sizeof(link->hash)});
+}
+
+/* One wrong clock must not wipe out the log. So the first member only says what has expired, and a
+ * second one prunes. */
+static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
+                 const Strongroom__V1__AuditPrune *requested,
+                 const struct sr_audit_prune_record *prune_record, struct sr_err *err)
+{
+    if (!is_single_member(store) &&
+        (prune_record->base.number > next.expired || requested->member_id == next.expired_by)) {
+        next.expired = prune_record->base.number;
+        next.expired_by = requested->member_id;
+        return install(store, next, err);
+    }
+    store->apply_context->audit.skip_entry = false;
+    if (prune_record->base.number >= store->apply.audit.base.number) {
+        store->apply.audit.base = prune_record->base;
+        next.prune_record = requested->prune_record;
+    }
+    size_t expired_groups = count_moved(&next, prune_record->base.number);
+    next.n_moved -= expired_groups;
+    next.moved = next.n_moved > 0 ? next.moved + expired_groups : NULL;
+    next.expiry_record = requested->prune_record;
+    next.expired = 0;
+    return install(store, next, err);
+}
+
+/* A move depends on no clock and loses no entry, so one member decides it. */
+static int move(struct sr_store *store, Strongroom__V1__AuditState next,
+                const Strongroom__V1__AuditPrune *requested,
+                struct sr_audit_prune_record *prune_record, struct sr_err *err)
+{
+    Strongroom__V1__AuditMoved *groups[MOVED_GROUPS_MAX];
+    Strongroom__V1__AuditMoved group = STRONGROOM__V1__AUDIT_MOVED__INIT;
+    uint64_t span_ms = next.policy->retention_ms / MOVED_GROUPS + 1;
+    size_t count = 0;
+    for (; count < next.n_moved && count < MOVED_GROUPS_MAX; count++) {
+        groups[count] = next.moved[count];
+    }
+    group.number = prune_record->base.number;
+    group.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, prune_record->base.hash};
+    group.newest_ms = requested->newest_ms;
+    uint64_t last_ms = count > 0 ? groups[count - 1]->newest_ms : 0;
+    if (count == MOVED_GROUPS_MAX ||
+        (count > 0 && last_ms / span_ms == group.newest_ms / span_ms)) {
+        group.newest_ms = last_ms > group.newest_ms ? last_ms : group.newest_ms;
+        count--;
+    }
+    if (count == 0 || next.expired > groups[count - 1]->number) {
+        next.expired = 0; /* it may no longer be the end of a group */
+    }
+    groups[count] = &group;
+    next.moved = groups;
+    next.n_moved = count + 1;
+    next.prune_record = requested->prune_record;
+    store->apply.audit.base = prune_record->base;
+    store->apply_context->audit.skip_entry = false;
+    return install(store, next, err);
+}
+
+/* Prune or move. A mark that is invalid or outdated changes nothing. */
+static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditState *state,
+                      const Strongroom__V1__AuditPrune *requested, bool is_move, struct sr_err *err)
+{
+    struct sr_audit_context *audit = &store->apply_context->audit;
+    struct sr_audit_prune_record prune_record;
+    int status = SR_OK;
+    bool is_valid =
+        state->policy->enabled &&
+        sr_audit_prune_record_open(requested->prune_record, &prune_record, err) == SR_OK &&
+        is_our_key(store, prune_record.signer);
+    if (is_valid && prune_record.base.number > store->apply.audit.base.number) {
+        status = is_on_chain(store, &prune_record.base, &is_valid, err);
+    } else {
+        is_valid = is_valid && !is_move && ends_moved(state, &prune_record.base);
+    }
+    audit->skip_entry = true;
+    if (status != SR_OK || !is_valid) {
+        return status;
+    }
+    sr_buf_append(&audit->description.detail, prune_record.detail, strlen(prune_record.detail));
+    return is_move ? move(store, *state, requested, &prune_record, err)
+                   : prune(store, *state, requested, &prune_record, err);
+}
+
+int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
+                     enum sr_api_error *ret_error, struct sr_err *err)
+{
+    int status = check_feature_level(store, err);
+    if (status != SR_OK || command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
+        return status;
+    }
+    Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
+    if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
+        status = apply_mark(store, state, command->prune, false, err);
+    } else if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
+        status = apply_mark(store, state, command->move, true, err);
+    } else {
+        bool extends = command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
+        Strongroom__V1__AuditState next = *state;
+        if (next.salt_key.len == 0 && command->random.len == SR_AUDIT_SALT_KEY_BYTES) {
+            next.salt_key = command->random;
+        }
+        status = set_policy(store, next, extends ? command->extend : command->replace, extends,
+                            ret_error, err);
+    }
+    sr_audit_state_free(state);
+    return status;
+}

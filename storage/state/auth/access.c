@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One version of users and sessions, unpacked, with what questions need: the ranges of a user are
+ * joined when somebody first asks for them, and tokens are found by a sorted list of their hashes.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/limits.h"
+#include "proto/message.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/auth/key_ranges.h"
+#include "storage/state/auth/users.h"
+#include "storage/state/auth/users_command.h"
+
+/* The ranges of all users together. When there are more, those of other users are forgotten. */
+#define RANGES_MAX 100000
+
+struct rights {
+    bool is_ready;
+    struct sr_key_ranges of[2]; /* by enum sr_right */
+    uint8_t *successors;        /* the ends of single keys */
+};
+
+struct sr_access {
+    struct sr_system_record *users_record; /* references; NULL: there is none */
+    struct sr_system_record *sessions_record;
+    struct sr_arena users_arena;
+    struct sr_arena sessions_arena;
+    const Strongroom__AuthState *users;
+    struct rights *rights; /* one for each user */
+    size_t range_count;    /* of all users */
+    struct sr_user_session *sessions;
+    size_t session_count;
+    struct sr_user_session **by_token;
+    Strongroom__FailedLogins **failed;
+    size_t failed_count;
+};
+
+/* ---- One version ---- */
+
+static void *unpack_system_record(struct sr_arena *arena,
+                                  const ProtobufCMessageDescriptor *descriptor,
+                                  const struct sr_system_record *system_record)
+{
+    struct sr_bytes packed = system_record == NULL
+                                 ? sr_bytes_of("")
+                                 : (struct sr_bytes){system_record->packed, system_record->size};
+    sr_arena_close(arena);
+    sr_arena_init(arena, SR_APPLY_UNPACK_BYTES_MAX);
+    void *record = sr_message_unpack(descriptor, arena, packed.data, packed.size, NULL);
+    sr_check(record != NULL); /* it was checked when the part was taken over */
+    return record;
+}
+
+static void clear_ranges(struct sr_access *access)
+{
+    for (size_t i = 0; access->range_count > 0 && i < access->users->n_users; i++) {
+        sr_free(access->rights[i].of[SR_RIGHT_READ].list);
+        sr_free(access->rights[i].of[SR_RIGHT_WRITE].list);
+        sr_free(access->rights[i].successors);
+        access->rights[i] = (struct rights){0};
+    }
+    access->range_count = 0;
+}
+
+static void load_users(struct sr_access *access, struct sr_system_record *system_record)
+{
+    if (access->rights != NULL) {
+        clear_ranges(access);
+        sr_free(access->rights);
+    }
+    sr_system_record_unref(access->users_record);
+    access->users_record = sr_system_record_ref(system_record);
+    Strongroom__AuthState *record = unpack_system_record(
+        &access->users_arena, &strongroom__auth_state__descriptor, system_record);
+    record->revision = system_record == NULL ? 1 : record->revision;
+    access->users = record;
+    access->rights = sr_calloc(record->n_users + 1, sizeof(access->rights[0]));
+}
+
+static int compare_tokens(const void *a, const void *b)
+{
+    const struct sr_user_session *first = *(struct sr_user_session *const *)a;
+    const struct sr_user_session *second = *(struct sr_user_session *const *)b;
+    return memcmp(first->record->token_sha256.data, second->record->token_sha256.data,
+                  SR_SESSION_TOKEN_BYTES);
+}
+
+/* Sessions that were there before keep the date of their last use. Both lists are sorted. */
+static void preserve_last_used(struct sr_user_session *sessions, size_t count,
+                               const struct sr_user_session *before, size_t before_count)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < count; i++) {
+        while (at < before_count && before[at].record->id < sessions[i].record->id) {
+            at++;
+        }
+        if (at < before_count && before[at].record->id == sessions[i].record->id &&
+            before[at].used_ms > sessions[i].used_ms) {
+            sessions[i].used_ms = before[at].used_ms;
+        }
+    }
+}
+
+static void load_sessions(struct sr_access *access, struct sr_system_record *system_record)
+{
+    struct sr_arena before = access->sessions_arena;
+    access->sessions_arena = (struct sr_arena){0};
+    const Strongroom__SessionState *record = unpack_system_record(
+        &access->sessions_arena, &strongroom__session_state__descriptor, system_record);
+    struct sr_user_session *sessions = sr_calloc(record->n_sessions + 1, sizeof(*sessions));
+    struct sr_user_session **by_token =
+        sr_calloc(record->n_sessions + 1, sizeof(struct sr_user_session *));
+    for (size_t i = 0; i < record->n_sessions; i++) {
+        sessions[i].record = record->sessions[i];
+        sessions[i].used_ms = record->sessions[i]->used_ms;
+        by_token[i] = &sessions[i];
+    }
+    preserve_last_used(sessions, record->n_sessions, access->sessions, access->session_count);
+    qsort(by_token, record->n_sessions, sizeof(struct sr_user_session *), compare_tokens);
+    sr_free(access->sessions);
+    sr_free(access->by_token);
+    sr_arena_close(&before);
+    sr_system_record_unref(access->sessions_record);
+    access->sessions_record = sr_system_record_ref(system_record);
+    access->sessions = sessions;
+    access->session_count = record->n_sessions;
+    access->by_token = by_token;
+    access->failed = record->failed;
+    access->failed_count = record->n_failed;
+}
+
+struct sr_access *sr_access_new(void)
+{
+    struct sr_access *access = sr_zalloc(sizeof(*access));
+    load_users(access, NULL);
+    load_sessions(access, NULL);
+    return access;
+}
+
+void sr_access_free(struct sr_access *access)
+{
+    if (access == NULL) {
+        return;
+    }
+    clear_ranges(access);
+    sr_free(access->rights);
+    sr_free(access->sessions);
+    sr_free(access->by_token);
+    sr_arena_close(&access->users_arena);
+    sr_arena_close(&access->sessions_arena);
+    sr_system_record_unref(access->users_record);
+    sr_system_record_unref(access->sessions_record);
+    sr_free(access);
+}
+
+bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
+                      struct sr_system_record *sessions)
+{
+    bool changed = users != access->users_record;
+    if (changed) {
+        load_users(access, users);
+    }
+    if (sessions != access->sessions_record) {
+        load_sessions(access, sessions);
+    }
+    return changed;
+}
+
+static uint64_t epoch_of(const struct sr_system_record *system_record)
+{
+    return system_record == NULL ? 0 : system_record->epoch;
+}
+
+bool sr_access_refresh(struct sr_access *access, struct sr_store *store)
+{
+    if (atomic_load(&store->record_epochs[SR_SYSTEM_USERS]) == epoch_of(access->users_record) &&
+        atomic_load(&store->record_epochs[SR_SYSTEM_SESSIONS]) ==
+            epoch_of(access->sessions_record)) {
+        return false;
+    }
+    struct sr_system_record *users = sr_system_record_published(store, SR_SYSTEM_USERS);
+    struct sr_system_record *sessions = sr_system_record_published(store, SR_SYSTEM_SESSIONS);
+    bool changed = sr_access_update(access, users, sessions);
+    sr_system_record_unref(users);
+    sr_system_record_unref(sessions);
+    return changed;
+}
+
+/* ---- Who ---- */
+
+const Strongroom__AuthState *sr_access_auth_state(const struct sr_access *access)
+{
+    return access->users;
+}
+
+const Strongroom__User *sr_access_user(const struct sr_access *access, const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find(access->users, name, &found);
+    return found ? access->users->users[at] : NULL;
+}
+
+const Strongroom__Role *sr_access_role(const struct sr_access *access, const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find_role(access->users, name, &found);
+    return found ? access->users->roles[at] : NULL;
+}
+
+struct sr_user_session *sr_access_session(const struct sr_access *access,
+                                          const uint8_t token_sha256[SR_SESSION_TOKEN_BYTES])
+{
+    size_t from = 0;
+    size_t until = access->session_count;
+    while (from < until) {
+        size_t middle = from + (until - from) / 2;
+        int order = memcmp(access->by_token[middle]->record->token_sha256.data, token_sha256,
+                           SR_SESSION_TOKEN_BYTES);
+        if (order == 0) {
+            return access->by_token[middle];
+        }
+        from = order < 0 ? middle + 1 : from;
+        until = order < 0 ? until : middle;
+    }
+    return NULL;
+}
+
+const struct sr_user_session *sr_access_sessions(const struct sr_access *access, size_t *ret_count)
+{
+    *ret_count = access->session_count;
+    return access->sessions;
+}
+
+static const Strongroom__FailedLogins *find_failed(const struct sr_access *access, const char *user)
+{
+    for (size_t i = 0; i < access->failed_count; i++) {
+        if (strcmp(access->failed[i]->user, user) == 0) {
+            return access->failed[i];
+        }
+    }
+    return NULL;
+}
+
+bool sr_access_has_failed(const struct sr_access *access, const char *user)
+{
+    return find_failed(access, user) != NULL;
+}
+
+bool sr_access_is_locked(const struct sr_access *access, const char *user, uint64_t now_ms)
+{
+    const Strongroom__LoginPolicy *rules = access->users->policy;
+    const Strongroom__FailedLogins *failed = find_failed(access, user);
+    return rules != NULL && rules->max_login_attempts > 0 && failed != NULL &&
+           failed->count >= rules->max_login_attempts &&
+           (now_ms < failed->last_ms || now_ms - failed->last_ms <= rules->lockout_duration_ms);
+}
+
+bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role)
+{
+    const Strongroom__User *record = sr_access_user(access, user);
+    bool found = false;
+    if (record != NULL) {
+        (void)sr_users_find_name(record->roles, record->n_roles, role, &found);
+    }
+    return found;
+}
+
+bool sr_access_is_root(const struct sr_access *access, const char *user)
+{
+    return sr_access_has_role(access, user, SR_ROOT);
+}
+
+/* ---- What ---- */
+
+static struct sr_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return (struct sr_bytes){data.data, data.len};
+}
+
+static bool grants(const Authpb__Permission *permission, enum sr_right right)
+{
+    return permission->permtype == AUTHPB__PERMISSION__TYPE__READWRITE ||
+           permission->permtype == (right == SR_RIGHT_READ ? AUTHPB__PERMISSION__TYPE__READ
+                                                           : AUTHPB__PERMISSION__TYPE__WRITE);
+}
+
+/* How many permissions the roles of @user have, and how many bytes their keys take with one more
+ * each. */
+static size_t count_permissions(const struct sr_access *access, const Strongroom__User *user,
+                                size_t *ret_bytes)
+{
+    size_t count = 0;
+    *ret_bytes = 0;
+    for (size_t i = 0; i < user->n_roles; i++) {
+        const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
+        for (size_t k = 0; role != NULL && k < role->n_permissions; k++) {
+            *ret_bytes += role->permissions[k]->key.len + 1;
+            count++;
+        }
+    }
+    return count;
+}
+
+static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_t **successor)
+{
+    for (size_t i = 0; i < role->n_permissions; i++) {
+        const Authpb__Permission *permission = role->permissions[i];
+        struct sr_key_range range =
+            sr_key_range_of(bytes_of(permission->key), bytes_of(permission->range_end), *successor);
+        *successor += permission->key.len + 1;
+        for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
+            struct sr_key_ranges *ranges = &rights->of[right];
+            if (grants(permission, right)) {
+                ranges->list[ranges->count++] = range;
+            }
+        }
+    }
+}
+
+static void join_ranges(struct sr_access *access, const Strongroom__User *user,
+                        struct rights *rights)
+{
+    size_t bytes = 0;
+    size_t count = count_permissions(access, user, &bytes);
+    if (access->range_count + count + 1 > RANGES_MAX) {
+        clear_ranges(access);
+    }
+    access->range_count += count + 1;
+    rights->is_ready = true;
+    rights->successors = sr_alloc(bytes + 1);
+    rights->of[SR_RIGHT_READ].list = sr_calloc(count + 1, sizeof(struct sr_key_range));
+    rights->of[SR_RIGHT_WRITE].list = sr_calloc(count + 1, sizeof(struct sr_key_range));
+    uint8_t *successor = rights->successors;
+    for (size_t i = 0; i < user->n_roles; i++) {
+        const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
+        if (role != NULL) {
+            add_role(role, rights, &successor);
+        }
+    }
+    sr_key_ranges_join(&rights->of[SR_RIGHT_READ]);
+    sr_key_ranges_join(&rights->of[SR_RIGHT_WRITE]);
+}
+
+bool sr_access_permits(struct sr_access *access, const char *user, enum sr_right right,
+                       struct sr_bytes key, struct sr_bytes range_end)
+{
+    static const uint8_t first_key[] = {0};
+    bool found = false;
+    size_t at = sr_users_find(access->users, user, &found);
+    if (!found) {
+        return false;
+    }
+    if (sr_access_is_root(access, user)) {
+        return true;
+    }
+    if (!access->rights[at].is_ready) {
+        join_ranges(access, access->users->users[at], &access->rights[at]);
+    }
+    key = key.size == 0 ? (struct sr_bytes){first_key, sizeof(first_key)} : key;
+    struct sr_key_range range = sr_key_range_of(key, range_end, NULL);
+    return sr_key_ranges_contain(&access->rights[at].of[right], &range);
+}

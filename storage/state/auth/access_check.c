@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Which permissions a request needs: the table of docs/operations/users.md. Requests need not be
+ * valid yet. What they lack, the checks of arguments refuse later.
+ */
+#include "proto/limits.h"
+#include "storage/state/auth/users.h"
+
+static struct sr_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return (struct sr_bytes){data.data, data.len};
+}
+
+bool sr_access_permits_range(struct sr_access *access, const char *user,
+                             const Etcdserverpb__RangeRequest *request)
+{
+    return request->key.len == 0 ||
+           sr_access_permits(access, user, SR_RIGHT_READ, bytes_of(request->key),
+                             bytes_of(request->range_end));
+}
+
+bool sr_access_permits_put(struct sr_access *access, const char *user,
+                           const Etcdserverpb__PutRequest *request)
+{
+    struct sr_bytes key = bytes_of(request->key);
+    const struct sr_bytes no_range_end = {0};
+    return key.size == 0 || (sr_access_permits(access, user, SR_RIGHT_WRITE, key, no_range_end) &&
+                             (!request->prev_kv ||
+                              sr_access_permits(access, user, SR_RIGHT_READ, key, no_range_end)));
+}
+
+bool sr_access_permits_delete(struct sr_access *access, const char *user,
+                              const Etcdserverpb__DeleteRangeRequest *request)
+{
+    struct sr_bytes key = bytes_of(request->key);
+    struct sr_bytes end = bytes_of(request->range_end);
+    return key.size == 0 ||
+           (sr_access_permits(access, user, SR_RIGHT_WRITE, key, end) &&
+            (!request->prev_kv || sr_access_permits(access, user, SR_RIGHT_READ, key, end)));
+}
+
+static bool permits_op(struct sr_access *access, const char *user,
+                       const Etcdserverpb__RequestOp *op)
+{
+    switch (op->request_case) {
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return sr_access_permits_range(access, user, op->request_range);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+        return sr_access_permits_put(access, user, op->request_put);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return sr_access_permits_delete(access, user, op->request_delete_range);
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+        return sr_access_permits_txn(access, user, op->request_txn);
+    default:
+        return true; /* there is nothing in it */
+    }
+}
+
+/* Recurses no deeper than messages may be nested. Both branches count: which one runs would tell
+ * something of the keys that are compared. */
+bool sr_access_permits_txn(struct sr_access *access, const char *user,
+                           const Etcdserverpb__TxnRequest *request)
+{
+    for (size_t i = 0; i < request->n_compare; i++) {
+        const Etcdserverpb__Compare *compare = request->compare[i];
+        if (compare->key.len > 0 &&
+            !sr_access_permits(access, user, SR_RIGHT_READ, bytes_of(compare->key),
+                               bytes_of(compare->range_end))) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < request->n_success; i++) {
+        if (!permits_op(access, user, request->success[i])) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < request->n_failure; i++) {
+        if (!permits_op(access, user, request->failure[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- Commands ---- */
+
+static enum sr_api_error permitted(bool is_permitted)
+{
+    return is_permitted ? SR_API_NONE : SR_API_PERMISSION_DENIED;
+}
+
+/* Changes that a node makes on its own account, when somebody logs in. */
+static bool is_login(const Strongroom__AuthChange *command)
+{
+    return command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
+           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN ||
+           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES ||
+           command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
+}
+
+static bool is_for_administrators(const Strongroom__Command *command)
+{
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE ||
+           (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
+            command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK);
+}
+
+static bool is_for_clients(const Strongroom__Command *command)
+{
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_DELETE_RANGE ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH;
+}
+
+enum sr_api_error sr_access_identify(const struct sr_access *access,
+                                     const Strongroom__Caller *caller)
+{
+    const Strongroom__User *user = sr_access_user(access, caller->user);
+    if (caller->user[0] == 0) {
+        return SR_API_USER_EMPTY;
+    }
+    if (user == NULL ||
+        (caller->password_revision != 0 && caller->password_revision != user->password_revision)) {
+        return SR_API_INVALID_TOKEN;
+    }
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom__Command *command)
+{
+    const Strongroom__Caller *caller = command->user;
+    bool logs_in =
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH && is_login(command->auth);
+    if (!sr_access_auth_state(access)->enabled || logs_in) {
+        return SR_API_NONE;
+    }
+    if (caller == NULL) {
+        return is_for_clients(command) ? SR_API_USER_EMPTY : SR_API_NONE;
+    }
+    if (caller->administrator && is_for_administrators(command)) {
+        return SR_API_NONE;
+    }
+    enum sr_api_error error = sr_access_identify(access, caller);
+    if (error != SR_API_NONE) {
+        return error;
+    }
+    switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_PUT:
+        return permitted(sr_access_permits_put(access, caller->user, command->put));
+    case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
+        return permitted(sr_access_permits_delete(access, caller->user, command->delete_range));
+    case STRONGROOM__COMMAND__OPERATION_TXN:
+        return permitted(sr_access_permits_txn(access, caller->user, command->txn));
+    case STRONGROOM__COMMAND__OPERATION_COMPACTION:
+        return permitted(sr_access_has_role(access, caller->user, SR_ROLE_COMPACT) ||
+                         sr_access_is_root(access, caller->user));
+    case STRONGROOM__COMMAND__OPERATION_LEASE:
+        return SR_API_NONE; /* any user; what it does to keys is another question (lease_access.h)
+                             */
+    default:
+        return permitted(sr_access_is_root(access, caller->user));
+    }
+}

@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Changes of sessions and of the counts of wrong passwords. Dates come with the commands, from the
+ * clocks of the nodes that took them. A clock may be wrong, and then it must not end everybody's
+ * session. So a node that is asked decides by its own clock whether a session is over. Here a
+ * session goes only a day after that, not counting a jump of the clock, or when there are too many.
+ */
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/limits.h"
+#include "storage/state/auth/users.h"
+#include "storage/state/auth/users_command.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+/* ---- Sessions ---- */
+
+/* End the sessions that @is_expired says. Returns whether there were any. */
+static bool remove_sessions(Strongroom__SessionState *record,
+                            bool (*is_expired)(const Strongroom__Session *session, const void *arg),
+                            const void *arg)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < record->n_sessions; i++) {
+        if (!is_expired(record->sessions[i], arg)) {
+            record->sessions[kept++] = record->sessions[i];
+        }
+    }
+    bool any = kept < record->n_sessions;
+    record->n_sessions = kept;
+    return any;
+}
+
+static bool is_of_user(const Strongroom__Session *session, const void *arg)
+{
+    return arg == NULL || strcmp(session->user, arg) == 0;
+}
+
+struct expiry_check {
+    const Strongroom__LoginPolicy *rules;
+    uint64_t wall_ms;
+};
+
+static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
+static bool is_long_expired(const Strongroom__Session *session, const void *arg)
+{
+    const struct expiry_check *expiry_check = arg;
+    uint64_t idle_ms = time_since(session->used_ms, expiry_check->wall_ms);
+    uint64_t age_ms = time_since(session->login_ms, expiry_check->wall_ms);
+    return idle_ms > expiry_check->rules->token_idle_timeout_ms + DAY_MS ||
+           age_ms > expiry_check->rules->token_max_age_ms + DAY_MS;
+}
+
+/* Make room for one more session of @user. The oldest are first. */
+static void evict_oldest_session(Strongroom__SessionState *record, const char *user)
+{
+    size_t count = 0;
+    size_t oldest = 0;
+    for (size_t i = record->n_sessions; i > 0; i--) {
+        if (is_of_user(record->sessions[i - 1], user)) {
+            oldest = i - 1;
+            count++;
+        }
+    }
+    if (count >= SR_SESSIONS_PER_USER_MAX) {
+        sr_users_remove(record->sessions, record->n_sessions--, oldest);
+    } else if (record->n_sessions >= SR_SESSIONS_MAX) {
+        sr_users_remove(record->sessions, record->n_sessions--, 0);
+    }
+}
+
+static size_t find_failed(const Strongroom__SessionState *record, const char *user)
+{
+    size_t at = 0;
+    while (at < record->n_failed && strcmp(record->failed[at]->user, user) != 0) {
+        at++;
+    }
+    return at;
+}
+
+static bool is_locked(const Strongroom__SessionState *record, const Strongroom__LoginPolicy *rules,
+                      const char *user, uint64_t wall_ms)
+{
+    size_t at = find_failed(record, user);
+    return rules != NULL && rules->max_login_attempts > 0 && at < record->n_failed &&
+           record->failed[at]->count >= rules->max_login_attempts &&
+           time_since(record->failed[at]->last_ms, wall_ms) <= rules->lockout_duration_ms;
+}
+
+static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState *record,
+                                const Strongroom__AuthState *users, const Strongroom__Login *login,
+                                uint64_t wall_ms)
+{
+    bool found = false;
+    size_t at = sr_users_find(users, login->user, &found);
+    if (!users->enabled) {
+        return SR_API_AUTH_NOT_ENABLED;
+    }
+    if (!found || users->users[at]->password_revision != login->password_revision ||
+        login->token_sha256.len != SR_SESSION_TOKEN_BYTES) {
+        return SR_API_AUTHENTICATION_FAILED; /* another password counts by now */
+    }
+    if (is_locked(record, users->policy, login->user, wall_ms)) {
+        return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
+    }
+    if (users->policy != NULL) {
+        uint64_t earliest_ms = time_since(login->clock_lead_ms, wall_ms);
+        (void)remove_sessions(
+            record, is_long_expired,
+            &(struct expiry_check){.rules = users->policy, .wall_ms = earliest_ms});
+    }
+    evict_oldest_session(record, login->user);
+    Strongroom__Session *session = sr_arena_alloc(arena, sizeof(*session));
+    sr_check(session != NULL);
+    strongroom__session__init(session);
+    session->id = ++record->next_id;
+    session->token_sha256 = login->token_sha256;
+    session->user = login->user;
+    session->login_ms = wall_ms;
+    session->used_ms = wall_ms;
+    record->sessions =
+        sr_users_insert(arena, record->sessions, record->n_sessions, record->n_sessions, session);
+    record->n_sessions++;
+    return SR_API_NONE;
+}
+
+/* Both lists are sorted by id: @uses by the node that wrote it, which may be a liar. Then some uses
+ * are not found. */
+static bool record_uses(const Strongroom__SessionState *record, const Strongroom__SessionUses *uses)
+{
+    size_t at = 0;
+    bool changed = false;
+    for (size_t i = 0; i < uses->n_use; i++) {
+        const Strongroom__SessionUse *use = uses->use[i];
+        while (at < record->n_sessions && record->sessions[at]->id < use->id) {
+            at++;
+        }
+        if (at < record->n_sessions && record->sessions[at]->id == use->id &&
+            record->sessions[at]->used_ms < use->used_ms) {
+            record->sessions[at]->used_ms = use->used_ms;
+            changed = true;
+        }
+    }
+    return changed;
+}
+
+/* ---- Wrong passwords ---- */
+
+static bool clear_failed(Strongroom__SessionState *record, const char *user)
+{
+    size_t at = find_failed(record, user);
+    bool found = at < record->n_failed;
+    if (found) {
+        sr_users_remove(record->failed, record->n_failed--, at);
+    }
+    return found;
+}
+
+/* A lockout that is over starts a new count. While it lasts, nothing is counted: so whoever guesses
+ * on does not prolong it, and makes no work. */
+static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *record,
+                         const Strongroom__AuthState *users, char *user, uint64_t wall_ms)
+{
+    const Strongroom__LoginPolicy *rules = users->policy;
+    bool found = false;
+    (void)sr_users_find(users, user, &found);
+    /* A user with a longer name has no password to guess, and would make the record too large. */
+    if (!found || rules == NULL || rules->max_login_attempts == 0 ||
+        strlen(user) > SR_USER_NAME_BYTES_MAX) {
+        return false;
+    }
+    size_t at = find_failed(record, user);
+    uint32_t count = at < record->n_failed ? record->failed[at]->count : 0;
+    bool is_expired = at < record->n_failed &&
+                      time_since(record->failed[at]->last_ms, wall_ms) > rules->lockout_duration_ms;
+    if (count >= rules->max_login_attempts && !is_expired) {
+        return false;
+    }
+    (void)clear_failed(record, user);
+    if (record->n_failed >= SR_FAILED_LOGINS_MAX) {
+        sr_users_remove(record->failed, record->n_failed--, 0);
+    }
+    Strongroom__FailedLogins *failed = sr_arena_alloc(arena, sizeof(*failed));
+    sr_check(failed != NULL);
+    strongroom__failed_logins__init(failed);
+    failed->user = user;
+    failed->count = is_expired ? 1 : count + 1;
+    failed->last_ms = wall_ms;
+    record->failed =
+        sr_users_insert(arena, record->failed, record->n_failed, record->n_failed, failed);
+    record->n_failed++;
+    return true;
+}
+
+/* ---- All of them ---- */
+
+/* The user whose sessions end with @command, and whose wrong passwords are forgotten. */
+static const char *invalidated_user(const Strongroom__AuthChange *command)
+{
+    switch (command->change_case) {
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE:
+        return command->user_delete->name;
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USER_PASSWORD:
+        return command->user_password->name;
+    default:
+        return NULL;
+    }
+}
+
+enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
+                                      const Strongroom__AuthState *users,
+                                      const Strongroom__AuthChange *command, uint64_t wall_ms,
+                                      bool *ret_changed)
+{
+    enum sr_api_error error = SR_API_NONE;
+    const char *user = invalidated_user(command);
+    bool changed = false;
+    switch (command->change_case) {
+    case STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE:
+        changed = remove_sessions(record, is_of_user, NULL);
+        break;
+    case STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN:
+        error = log_in(arena, record, users, command->login, wall_ms);
+        changed = error == SR_API_NONE;
+        if (changed) {
+            (void)clear_failed(record, command->login->user);
+        }
+        break;
+    case STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN:
+        changed = count_failed(arena, record, users, command->failed_login, wall_ms);
+        break;
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USES:
+        changed = record_uses(record, command->uses);
+        break;
+    case STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK:
+        changed = clear_failed(record, command->unlock);
+        break;
+    default:
+        break;
+    }
+    if (user != NULL) {
+        changed = remove_sessions(record, is_of_user, user);
+        changed = clear_failed(record, user) || changed;
+    }
+    record->epoch += changed;
+    *ret_changed = changed;
+    return error;
+}

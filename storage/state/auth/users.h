@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Users, roles and sessions as the rest of a node sees them (proto/users.proto, decisions 0046 and
+ * 0047): who may do what, whose token this is, who is locked out.
+ *
+ * A struct sr_access answers from one version of the two replicated parts. It belongs to one
+ * thread, which lets it catch up before it asks. That costs two atomic reads when nothing has
+ * changed.
+ */
+#ifndef SR_STORAGE_STATE_AUTH_USERS_H
+#define SR_STORAGE_STATE_AUTH_USERS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "proto/command.pb-c.h"
+#include "storage/mvcc/store.h"
+
+#define SR_ROOT                "root" /* the user and the role that may do everything */
+#define SR_SESSION_TOKEN_BYTES 32     /* SHA-256 of a token */
+
+struct sr_access;
+struct sr_system_record;
+
+enum sr_right { SR_RIGHT_READ, SR_RIGHT_WRITE };
+
+struct sr_access *sr_access_new(void);
+void sr_access_free(struct sr_access *access); /* NULL is fine */
+/* Take over what @store has published. Returns whether users, roles or permissions have changed. */
+bool sr_access_refresh(struct sr_access *access, struct sr_store *store);
+/* The same with these versions. They may be NULL, and must be valid. */
+bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
+                      struct sr_system_record *sessions);
+
+/* What the functions below return is valid until the next call of the two above. */
+
+/* The whole record. It is empty before there are users, and its revision is 1. */
+const Strongroom__AuthState *sr_access_auth_state(const struct sr_access *access);
+/* NULL: there is none. */
+const Strongroom__User *sr_access_user(const struct sr_access *access, const char *name);
+const Strongroom__Role *sr_access_role(const struct sr_access *access, const char *name);
+
+struct sr_user_session {
+    const Strongroom__Session *record;
+    /* When the token was last used, as far as the owner of the struct sr_access knows, who writes
+     * this. It survives while the record has an earlier date. */
+    uint64_t used_ms;
+};
+/* The session of the token with this hash. NULL: there is none. */
+struct sr_user_session *sr_access_session(const struct sr_access *access,
+                                          const uint8_t token_sha256[SR_SESSION_TOKEN_BYTES]);
+/* All of them, sorted by id. */
+const struct sr_user_session *sr_access_sessions(const struct sr_access *access, size_t *ret_count);
+bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b);
+/* Whether the last login of @user has failed. */
+bool sr_access_has_failed(const struct sr_access *access, const char *user);
+/* Whether @user was locked out at @now_ms, a date. */
+bool sr_access_is_locked(const struct sr_access *access, const char *user, uint64_t now_ms);
+
+/* The role that permits Compact. Only its name counts; it needs no permissions on keys. */
+#define SR_ROLE_COMPACT "compact"
+
+/* Whether @user exists and has @role. */
+bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role);
+/* Whether @user exists and has the role root. */
+bool sr_access_is_root(const struct sr_access *access, const char *user);
+/* Whether @user may read or write all keys from @key to @range_end, as a Range names them. All
+ * permissions of the user count together. An empty @key is the first one. */
+bool sr_access_permits(struct sr_access *access, const char *user, enum sr_right right,
+                       struct sr_bytes key, struct sr_bytes range_end);
+/* Whether @user may do all that the request asks for, in either branch of a transaction. */
+bool sr_access_permits_range(struct sr_access *access, const char *user,
+                             const Etcdserverpb__RangeRequest *request);
+bool sr_access_permits_put(struct sr_access *access, const char *user,
+                           const Etcdserverpb__PutRequest *request);
+bool sr_access_permits_delete(struct sr_access *access, const char *user,
+                              const Etcdserverpb__DeleteRangeRequest *request);
+bool sr_access_permits_txn(struct sr_access *access, const char *user,
+                           const Etcdserverpb__TxnRequest *request);
+
+/* Why @caller, who was somebody once, is nobody any more. */
+enum sr_api_error sr_access_identify(const struct sr_access *access,
+                                     const Strongroom__Caller *caller);
+/* Why @caller may not have @command applied, by what @access knows. SR_API_NONE: it may. Commands
+ * without a caller are a node's own. */
+enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom__Command *command);
+
+#endif

@@ -1,0 +1,374 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Changes of users, roles and permissions. The checks and their order are etcd's.
+ */
+#include "storage/state/auth/users_command.h"
+
+#include <string.h>
+
+#include "base/buf.h"
+#include "base/check.h"
+#include "proto/limits.h"
+#include "storage/state/auth/users.h"
+
+static bool is_too_long(const char *name)
+{
+    return strnlen(name, SR_USER_NAME_BYTES_MAX + 1) > SR_USER_NAME_BYTES_MAX;
+}
+
+size_t sr_user_name_bytes_max(const char *name, bool no_password)
+{
+    return no_password && strncmp(name, SR_SPIFFE_PREFIX, strlen(SR_SPIFFE_PREFIX)) == 0
+               ? SR_ACTOR_BYTES_MAX
+               : SR_USER_NAME_BYTES_MAX;
+}
+
+static Strongroom__User *find_user(const Strongroom__AuthState *record, const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find(record, name, &found);
+    return found ? record->users[at] : NULL;
+}
+
+static Strongroom__Role *find_role(const Strongroom__AuthState *record, const char *name)
+{
+    bool found = false;
+    size_t at = sr_users_find_role(record, name, &found);
+    return found ? record->roles[at] : NULL;
+}
+
+/* ---- Users ---- */
+
+static enum sr_api_error enable(Strongroom__AuthState *record, bool *ret_changed)
+{
+    const Strongroom__User *root = find_user(record, SR_ROOT);
+    bool has_role = false;
+    if (record->enabled) {
+        return SR_API_NONE;
+    }
+    if (root == NULL) {
+        return SR_API_ROOT_USER_NOT_FOUND;
+    }
+    (void)sr_users_find_name(root->roles, root->n_roles, SR_ROOT, &has_role);
+    if (!has_role) {
+        return SR_API_ROOT_ROLE_NOT_FOUND;
+    }
+    record->enabled = true;
+    record->revision--; /* etcd does not count it */
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error add_user(struct sr_arena *arena, Strongroom__AuthState *record,
+                                  const Etcdserverpb__AuthUserAddRequest *request,
+                                  bool *ret_changed)
+{
+    bool found = false;
+    size_t at = sr_users_find(record, request->name, &found);
+    if (request->name[0] == 0) {
+        return SR_API_USER_EMPTY;
+    }
+    bool no_password = request->options != NULL && request->options->no_password;
+    if (found || strlen(request->name) > sr_user_name_bytes_max(request->name, no_password)) {
+        return found ? SR_API_USER_EXISTS : SR_API_USER_NAME_TOO_LONG;
+    }
+    Strongroom__User *user = sr_arena_alloc(arena, sizeof(*user));
+    sr_check(user != NULL);
+    strongroom__user__init(user);
+    user->name = request->name;
+    user->no_password = no_password;
+    user->hash = user->no_password ? user->hash : request->hashedpassword;
+    user->password_revision = record->revision + 1;
+    record->users = sr_users_insert(arena, record->users, record->n_users++, at, user);
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error delete_user(Strongroom__AuthState *record, const char *name,
+                                     bool *ret_changed)
+{
+    bool found = false;
+    size_t at = sr_users_find(record, name, &found);
+    if (record->enabled && strcmp(name, SR_ROOT) == 0) {
+        return SR_API_INVALID_AUTH_MANAGEMENT;
+    }
+    if (!found) {
+        return SR_API_USER_NOT_FOUND;
+    }
+    sr_users_remove(record->users, record->n_users--, at);
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error change_password(const Strongroom__AuthState *record,
+                                         const Etcdserverpb__AuthUserChangePasswordRequest *request,
+                                         bool *ret_changed)
+{
+    Strongroom__User *user = find_user(record, request->name);
+    if (user == NULL) {
+        return SR_API_USER_NOT_FOUND;
+    }
+    user->hash = user->no_password ? user->hash : request->hashedpassword;
+    user->password_revision = record->revision + 1;
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error grant_role(struct sr_arena *arena, const Strongroom__AuthState *record,
+                                    const Etcdserverpb__AuthUserGrantRoleRequest *request,
+                                    bool *ret_changed)
+{
+    Strongroom__User *user = find_user(record, request->user);
+    bool found = false;
+    if (user == NULL) {
+        return SR_API_USER_NOT_FOUND;
+    }
+    if (strcmp(request->role, SR_ROOT) != 0 && find_role(record, request->role) == NULL) {
+        return SR_API_ROLE_NOT_FOUND;
+    }
+    size_t at = sr_users_find_name(user->roles, user->n_roles, request->role, &found);
+    if (!found) {
+        user->roles = sr_users_insert(arena, user->roles, user->n_roles++, at, request->role);
+        *ret_changed = true;
+    }
+    return SR_API_NONE;
+}
+
+static enum sr_api_error revoke_role(const Strongroom__AuthState *record,
+                                     const Etcdserverpb__AuthUserRevokeRoleRequest *request,
+                                     bool *ret_changed)
+{
+    Strongroom__User *user = find_user(record, request->name);
+    bool found = false;
+    if (record->enabled && strcmp(request->name, SR_ROOT) == 0 &&
+        strcmp(request->role, SR_ROOT) == 0) {
+        return SR_API_INVALID_AUTH_MANAGEMENT;
+    }
+    if (user == NULL) {
+        return SR_API_USER_NOT_FOUND;
+    }
+    size_t at = sr_users_find_name(user->roles, user->n_roles, request->role, &found);
+    if (!found) {
+        return SR_API_ROLE_NOT_GRANTED;
+    }
+    sr_users_remove(user->roles, user->n_roles--, at);
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+/* ---- Roles ---- */
+
+static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__AuthState *record, char *name,
+                                  bool *ret_changed)
+{
+    bool found = false;
+    size_t at = sr_users_find_role(record, name, &found);
+    if (name[0] == 0) {
+        return SR_API_ROLE_EMPTY;
+    }
+    if (found || is_too_long(name)) {
+        return found ? SR_API_ROLE_EXISTS : SR_API_USER_NAME_TOO_LONG;
+    }
+    Strongroom__Role *role = sr_arena_alloc(arena, sizeof(*role));
+    sr_check(role != NULL);
+    strongroom__role__init(role);
+    role->name = name;
+    record->roles = sr_users_insert(arena, record->roles, record->n_roles++, at, role);
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+/* Its users lose it, too. */
+static enum sr_api_error delete_role(Strongroom__AuthState *record, const char *name,
+                                     bool *ret_changed)
+{
+    bool found = false;
+    size_t at = sr_users_find_role(record, name, &found);
+    if (record->enabled && strcmp(name, SR_ROOT) == 0) {
+        return SR_API_INVALID_AUTH_MANAGEMENT;
+    }
+    if (!found) {
+        return SR_API_ROLE_NOT_FOUND;
+    }
+    sr_users_remove(record->roles, record->n_roles--, at);
+    for (size_t i = 0; i < record->n_users; i++) {
+        Strongroom__User *user = record->users[i];
+        size_t role_at = sr_users_find_name(user->roles, user->n_roles, name, &found);
+        if (found) {
+            sr_users_remove(user->roles, user->n_roles--, role_at);
+        }
+    }
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+static struct sr_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return (struct sr_bytes){data.data, data.len};
+}
+
+/* The place of the permission for exactly this interval, or where it belongs. */
+static size_t find_permission(const Strongroom__Role *role, struct sr_bytes key,
+                              struct sr_bytes range_end, bool *ret_found)
+{
+    *ret_found = false;
+    for (size_t i = 0; i < role->n_permissions; i++) {
+        const Authpb__Permission *permission = role->permissions[i];
+        int order = sr_bytes_compare(bytes_of(permission->key), key);
+        order = order != 0 ? order : sr_bytes_compare(bytes_of(permission->range_end), range_end);
+        if (order >= 0) {
+            *ret_found = order == 0;
+            return i;
+        }
+    }
+    return role->n_permissions;
+}
+
+static bool is_interval(struct sr_bytes key, struct sr_bytes range_end)
+{
+    bool is_open = range_end.size == 1 && range_end.data[0] == 0;
+    return key.size > 0 && (range_end.size == 0 || is_open || sr_bytes_compare(key, range_end) < 0);
+}
+
+static enum sr_api_error
+grant_permission(struct sr_arena *arena, const Strongroom__AuthState *record,
+                 const Etcdserverpb__AuthRoleGrantPermissionRequest *request, bool *ret_changed)
+{
+    Authpb__Permission *permission = request->perm;
+    Strongroom__Role *role = find_role(record, request->name);
+    bool found = false;
+    if (permission == NULL) {
+        return SR_API_PERMISSION_NOT_GIVEN;
+    }
+    if (!is_interval(bytes_of(permission->key), bytes_of(permission->range_end)) ||
+        (unsigned)permission->permtype > AUTHPB__PERMISSION__TYPE__READWRITE) {
+        return SR_API_INVALID_AUTH_MANAGEMENT;
+    }
+    if (role == NULL) {
+        return SR_API_ROLE_NOT_FOUND;
+    }
+    size_t at =
+        find_permission(role, bytes_of(permission->key), bytes_of(permission->range_end), &found);
+    if (found) {
+        role->permissions[at] = permission;
+    } else {
+        role->permissions =
+            sr_users_insert(arena, role->permissions, role->n_permissions++, at, permission);
+    }
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error
+revoke_permission(const Strongroom__AuthState *record,
+                  const Etcdserverpb__AuthRoleRevokePermissionRequest *request, bool *ret_changed)
+{
+    Strongroom__Role *role = find_role(record, request->role);
+    bool found = false;
+    if (role == NULL) {
+        return SR_API_ROLE_NOT_FOUND;
+    }
+    size_t at = find_permission(role, bytes_of(request->key), bytes_of(request->range_end), &found);
+    if (!found) {
+        return SR_API_PERMISSION_NOT_GRANTED;
+    }
+    sr_users_remove(role->permissions, role->n_permissions--, at);
+    *ret_changed = true;
+    return SR_API_NONE;
+}
+
+/* ---- All of them ---- */
+
+bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b)
+{
+    return a != NULL && b != NULL && a->password_min_length == b->password_min_length &&
+           a->password_min_classes == b->password_min_classes &&
+           a->max_login_attempts == b->max_login_attempts &&
+           a->lockout_duration_ms == b->lockout_duration_ms &&
+           a->token_idle_timeout_ms == b->token_idle_timeout_ms &&
+           a->token_max_age_ms == b->token_max_age_ms && a->required == b->required;
+}
+
+/* Enable authentication, and first create the user root or grant it its role if necessary. A new
+ * root has no password yet, so only a certificate with that name is accepted for it. */
+static void enable_with_root(struct sr_arena *arena, Strongroom__AuthState *record)
+{
+    static char root[] = SR_ROOT;
+    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    bool changed = false;
+    add.name = grant.user = grant.role = root;
+    (void)add_user(arena, record, &add, &changed); /* it may exist */
+    sr_check(grant_role(arena, record, &grant, &changed) == SR_API_NONE);
+    record->revision += changed;
+    record->enabled = true;
+}
+
+static enum sr_api_error set_rules(struct sr_arena *arena, Strongroom__AuthState *record,
+                                   Strongroom__LoginPolicy *rules, bool *ret_changed)
+{
+    *ret_changed = !sr_login_rules_equal(record->policy, rules);
+    record->policy = rules;
+    if (rules->required && !record->enabled) {
+        enable_with_root(arena, record);
+        *ret_changed = true;
+    }
+    record->revision -= *ret_changed; /* etcd has no such rules, and does not count them */
+    return SR_API_NONE;
+}
+
+static enum sr_api_error disable(Strongroom__AuthState *record, bool *ret_changed)
+{
+    if (record->policy != NULL && record->policy->required) {
+        return SR_API_AUTH_REQUIRED;
+    }
+    *ret_changed = record->enabled;
+    record->enabled = false;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState *record,
+                                  const Strongroom__AuthChange *command, bool *ret_changed)
+{
+    switch (command->change_case) {
+    case STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE:
+        return enable(record, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE:
+        return disable(record, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USER_ADD:
+        return add_user(arena, record, command->user_add, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE:
+        return delete_user(record, command->user_delete->name, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USER_PASSWORD:
+        return change_password(record, command->user_password, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USER_GRANT:
+        return grant_role(arena, record, command->user_grant, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_USER_REVOKE:
+        return revoke_role(record, command->user_revoke, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_ADD:
+        return add_role(arena, record, command->role_add->name, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_DELETE:
+        return delete_role(record, command->role_delete->role, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_GRANT:
+        return grant_permission(arena, record, command->role_grant, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE:
+        return revoke_permission(record, command->role_revoke, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_POLICY:
+        return set_rules(arena, record, command->policy, ret_changed);
+    default:
+        return SR_API_NONE; /* a matter of the sessions */
+    }
+}
+
+enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
+                                   const Strongroom__AuthChange *command, bool *ret_changed)
+{
+    record->revision = record->epoch == 0 ? 1 : record->revision;
+    *ret_changed = false;
+    enum sr_api_error error = dispatch(arena, record, command, ret_changed);
+    if (*ret_changed) {
+        record->epoch++;
+        record->revision++;
+    }
+    return error;
+}

@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Applies changes of users and sessions. The part with the users goes into backups, that with the
+ * sessions does not: who restores a cluster logs in again.
+ */
+#include "storage/state/auth/users_state.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/level.h"
+#include "proto/limits.h"
+#include "proto/message.h"
+#include "storage/state/auth/users_command.h"
+
+/* Unpack the record of @system_record into @arena. NULL: it is no such record. Without a part, the
+ * record is empty. */
+static void *unpack_record(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
+                           const struct sr_system_record *system_record)
+{
+    struct sr_bytes packed = system_record == NULL
+                                 ? sr_bytes_of("")
+                                 : (struct sr_bytes){system_record->packed, system_record->size};
+    return sr_message_unpack_known(descriptor, arena, packed.data, packed.size, NULL);
+}
+
+/* Whether the lists are sorted, since they are searched that way. */
+static bool is_users_record(const Strongroom__AuthState *record)
+{
+    for (size_t i = 1; i < record->n_users; i++) {
+        if (strcmp(record->users[i - 1]->name, record->users[i]->name) >= 0) {
+            return false;
+        }
+    }
+    for (size_t i = 1; i < record->n_roles; i++) {
+        if (strcmp(record->roles[i - 1]->name, record->roles[i]->name) >= 0) {
+            return false;
+        }
+    }
+    return record->epoch > 0;
+}
+
+static bool is_sessions_record(const Strongroom__SessionState *record)
+{
+    for (size_t i = 0; i < record->n_sessions; i++) {
+        const Strongroom__Session *session = record->sessions[i];
+        if (session->token_sha256.len != SR_SESSION_TOKEN_BYTES || session->id > record->next_id ||
+            (i > 0 && session->id <= record->sessions[i - 1]->id)) {
+            return false;
+        }
+    }
+    return record->epoch > 0;
+}
+
+int sr_users_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                         struct sr_err *err)
+{
+    (void)store;
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    const Strongroom__AuthState *record =
+        unpack_record(&arena, &strongroom__auth_state__descriptor, system_record);
+    int status = SR_OK;
+    if (record == NULL || !is_users_record(record)) {
+        status = sr_err_set(err, SR_CORRUPT, "the record of users and roles: malformed");
+    } else {
+        system_record->epoch = record->epoch;
+        system_record->cached[SR_USERS_ENABLED] = (unsigned)record->enabled;
+    }
+    sr_arena_close(&arena);
+    return status;
+}
+
+int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                            struct sr_err *err)
+{
+    (void)store;
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    const Strongroom__SessionState *record =
+        unpack_record(&arena, &strongroom__session_state__descriptor, system_record);
+    int status = SR_OK;
+    if (record == NULL || !is_sessions_record(record)) {
+        status = sr_err_set(err, SR_CORRUPT, "the record of sessions: malformed");
+    } else {
+        system_record->epoch = record->epoch;
+    }
+    sr_arena_close(&arena);
+    return status;
+}
+
+/* ---- Apply ---- */
+
+static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t epoch)
+{
+    struct sr_buf packed = {0};
+    size_t size = protobuf_c_message_get_packed_size(record);
+    (void)protobuf_c_message_pack(record, sr_buf_extend(&packed, size));
+    struct sr_system_record *system_record =
+        sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    system_record->epoch = epoch;
+    sr_buf_close(&packed);
+    return system_record;
+}
+
+static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct sr_arena *arena,
+                      const Strongroom__AuthChange *command, uint64_t wall_ms,
+                      enum sr_api_error *ret_error, struct sr_err *err)
+{
+    Strongroom__AuthState *users = unpack_record(arena, &strongroom__auth_state__descriptor,
+                                                 store->system_records[SR_SYSTEM_USERS]);
+    Strongroom__SessionState *sessions = unpack_record(
+        arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
+    bool users_changed = false;
+    bool sessions_changed = false;
+    int status = SR_OK;
+    sr_check(users != NULL && sessions != NULL); /* they were checked when they were taken over */
+    *ret_error = sr_users_execute(arena, users, command, &users_changed);
+    if (*ret_error == SR_API_NONE && users_changed &&
+        protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX) {
+        *ret_error = SR_API_USERS_FULL;
+    }
+    if (*ret_error == SR_API_NONE) {
+        *ret_error =
+            sr_sessions_execute(arena, sessions, users, command, wall_ms, &sessions_changed);
+    }
+    if (*ret_error == SR_API_NONE && users_changed) {
+        struct sr_system_record *next = pack(&users->base, users->epoch);
+        next->cached[SR_USERS_ENABLED] = (unsigned)users->enabled;
+        status = sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err);
+    }
+    if (status == SR_OK && *ret_error == SR_API_NONE && sessions_changed) {
+        status = sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,
+                                          pack(&sessions->base, sessions->epoch), err);
+    }
+    return status;
+}
+
+int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
+                   const Strongroom__AuthChange *command, uint64_t wall_ms,
+                   enum sr_api_error *ret_error, struct sr_err *err)
+{
+    if (store->options.feature_level < SR_FEATURE_LEVEL_LEASES) {
+        return sr_err_set(err, SR_FORMAT,
+                          "a command of feature level %u, but this node acts at level %u",
+                          SR_FEATURE_LEVEL_LEASES, store->options.feature_level);
+    }
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    int status = apply_both(store, hash, &arena, command, wall_ms, ret_error, err);
+    sr_arena_close(&arena);
+    return status;
+}

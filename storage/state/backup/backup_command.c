@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Claims, and the backups that are made under them. A claim is one member's right to send
+ * backups of one kind to one target.
+ *
+ *   claim ──► claimed ──renew──► claimed ──complete──► chain, entry    fail ──► chain
+ *                 └──── claim that replaces (number, renewals) ────► claimed by another
+ *
+ * When another member takes a claim over, the old claim is gone. If the first member then reports
+ * complete or fail, that is too late and changes nothing.
+ */
+#include "storage/state/backup/backup_command.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "storage/encryption/archive_key.h"
+#include "storage/encryption/curves.h"
+#include "storage/state/backup/catalog_builder.h"
+
+/* ---- What may be said ---- */
+
+static bool is_valid_target(const char *name)
+{
+    size_t size = strlen(name);
+    for (size_t i = 0; i < size; i++) {
+        if (name[i] <= ' ' || name[i] > '~') {
+            return false;
+        }
+    }
+    return size > 0 && size <= SR_BACKUP_NAME_BYTES_MAX;
+}
+
+static bool is_valid_kind(uint32_t kind)
+{
+    return kind == SR_ARCHIVE_FULL || kind == SR_ARCHIVE_INCREMENTAL;
+}
+
+static char *empty_string(void)
+{
+    static char none[1];
+    return none;
+}
+
+/* ---- Finding, editing ---- */
+
+static size_t find_claim(const struct sr_catalog_builder *builder, uint64_t number)
+{
+    size_t at = 0;
+    while (at < builder->catalog.n_claim && builder->claims[at]->number != number) {
+        at++;
+    }
+    return at;
+}
+
+static void edit_claim(struct sr_catalog_builder *builder, size_t at)
+{
+    builder->claim = *builder->claims[at];
+    builder->claims[at] = &builder->claim;
+}
+
+static void drop_claim(struct sr_catalog_builder *builder, size_t at)
+{
+    builder->catalog.n_claim--;
+    memmove(&builder->claims[at], &builder->claims[at + 1],
+            (builder->catalog.n_claim - at) * sizeof(builder->claims[0]));
+}
+
+/* Whether @target would be one target more than the record may have. */
+static bool exceeds_target_limit(const struct sr_catalog_builder *builder, const char *target)
+{
+    size_t targets = 0;
+    for (size_t i = 0; i < builder->catalog.n_chain; i++) {
+        const char *own = builder->chains[i]->target;
+        if (strcmp(own, target) == 0) {
+            return false;
+        }
+        targets += i == 0 || strcmp(own, builder->chains[i - 1]->target) != 0;
+    }
+    return targets >= SR_BACKUP_TARGETS_MAX;
+}
+
+static void add_chain(struct sr_catalog_builder *builder, char *target, uint32_t kind)
+{
+    size_t at = sr_backup_chain_position(builder, target, kind);
+    sr_check(builder->catalog.n_chain < SR_BACKUP_CHAINS_MAX);
+    memmove(&builder->chains[at + 1], &builder->chains[at],
+            (builder->catalog.n_chain - at) * sizeof(builder->chains[0]));
+    strongroom__backup_chain__init(&builder->chain);
+    builder->chain.target = target;
+    builder->chain.kind = kind;
+    builder->chain.claimed_sequence = builder->catalog.removed_sequence;
+    builder->chains[at] = &builder->chain;
+    builder->catalog.n_chain++;
+}
+
+/* ---- Claims ---- */
+
+static void record_failure(struct sr_catalog_builder *builder, uint64_t now_ms, char *reason)
+{
+    builder->chain.failed++;
+    builder->chain.failed_ms = now_ms;
+    builder->chain.failure = reason;
+}
+
+static void fill_claim(struct sr_catalog_builder *builder,
+                       const Strongroom__BackupClaimChange *request)
+{
+    strongroom__backup_claim__init(&builder->claim);
+    builder->claim.target = request->target;
+    builder->claim.kind = request->kind;
+    builder->claim.number = ++builder->catalog.claims;
+    builder->claim.member_id = request->member_id;
+    builder->claim.token = request->token;
+    builder->claim.sequence = ++builder->chain.claimed_sequence;
+    builder->claim.started_ms = request->now_ms;
+    builder->changed = true;
+}
+
+static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at,
+                                   const Strongroom__BackupClaimChange *request)
+{
+    static const char reason[] = "the member that shipped went away";
+    const Strongroom__BackupClaim *before = builder->claims[at];
+    if (before->member_id == request->member_id && before->token == request->token) {
+        return SR_API_NONE; /* the same proposal, repeated */
+    }
+    if (before->number != request->replaces_number ||
+        before->renewals != request->replaces_renewals) {
+        return SR_API_BACKUP_CLAIMED;
+    }
+    if (!sr_backup_edit_chain(builder, request->target, request->kind)) {
+        return SR_API_BACKUP_INVALID;
+    }
+    record_failure(builder, request->now_ms, sr_backup_copy_reason(builder, reason));
+    fill_claim(builder, request);
+    builder->claims[at] = &builder->claim;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
+                                     const Strongroom__BackupClaimChange *request)
+{
+    if (!is_valid_target(request->target) || !is_valid_kind(request->kind) ||
+        request->member_id == 0) {
+        return SR_API_BACKUP_INVALID;
+    }
+    size_t at = sr_backup_claim_position(builder, request->target, request->kind);
+    if (at < builder->catalog.n_claim &&
+        sr_backup_compare(builder->claims[at]->target, builder->claims[at]->kind, request->target,
+                          request->kind) == 0) {
+        return take_over(builder, at, request);
+    }
+    if (request->replaces_number != 0) {
+        return SR_API_BACKUP_CLAIMED; /* the claim to replace has ended meanwhile */
+    }
+    if (exceeds_target_limit(builder, request->target) ||
+        (request->kind == SR_ARCHIVE_FULL && builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX)) {
+        return SR_API_BACKUP_CATALOG_FULL;
+    }
+    if (!sr_backup_edit_chain(builder, request->target, request->kind)) {
+        add_chain(builder, request->target, request->kind);
+    }
+    sr_check(builder->catalog.n_claim < SR_BACKUP_CHAINS_MAX); /* at most one for each chain */
+    memmove(&builder->claims[at + 1], &builder->claims[at],
+            (builder->catalog.n_claim - at) * sizeof(builder->claims[0]));
+    builder->catalog.n_claim++;
+    fill_claim(builder, request);
+    builder->claims[at] = &builder->claim;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
+                                     const Strongroom__BackupRenew *renew)
+{
+    size_t at = find_claim(builder, renew->number);
+    if (at == builder->catalog.n_claim) {
+        return SR_API_BACKUP_CLAIM_LOST;
+    }
+    edit_claim(builder, at);
+    builder->claim.renewals++;
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+/* Set the place of a chain. Only before its first backup: later the place never changes. */
+static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
+                                      const Strongroom__BackupSetPrefix *prefix)
+{
+    size_t at = find_claim(builder, prefix->number);
+    if (at == builder->catalog.n_claim) {
+        return SR_API_BACKUP_CLAIM_LOST;
+    }
+    edit_claim(builder, at);
+    if (!sr_backup_edit_chain(builder, builder->claim.target, builder->claim.kind) ||
+        builder->chain.last_sequence != 0 || prefix->after_sequence == UINT64_MAX ||
+        prefix->prefix_id == 0) {
+        return SR_API_BACKUP_INVALID;
+    }
+    builder->chain.prefix_id = prefix->prefix_id;
+    builder->chain.first_sequence = prefix->after_sequence;
+    if (prefix->after_sequence >= builder->claim.sequence) {
+        builder->chain.claimed_sequence = prefix->after_sequence + 1;
+        builder->claim.sequence = builder->chain.claimed_sequence;
+    }
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+/* ---- Backups ---- */
+
+static void add_entry(struct sr_catalog_builder *builder,
+                      const Strongroom__BackupComplete *completion)
+{
+    const Strongroom__BackupClaim *claim = &builder->claim;
+    size_t at = sr_backup_entry_position(builder, claim->target, claim->sequence);
+    sr_check(builder->catalog.n_entry < SR_BACKUP_ENTRIES_MAX);
+    memmove(&builder->entries[at + 1], &builder->entries[at],
+            (builder->catalog.n_entry - at) * sizeof(builder->entries[0]));
+    strongroom__backup_entry__init(&builder->entry);
+    builder->entry.target = claim->target;
+    builder->entry.sequence = claim->sequence;
+    builder->entry.member_id = claim->member_id;
+    builder->entry.archive_id = completion->archive_id;
+    builder->entry.manifest_sha256 = completion->manifest_sha256;
+    builder->entry.revision = completion->until_revision;
+    builder->entry.index = completion->index;
+    builder->entry.size = completion->size;
+    builder->entry.started_ms = claim->started_ms;
+    builder->entry.finished_ms = completion->finished_ms;
+    builder->entry.newest_change_ms =
+        completion->sets_entry_time ? completion->newest_change_ms : 0;
+    builder->entry.locked_until_ms = completion->locked_until_ms;
+    builder->entry.state_hash = completion->state_hash;
+    builder->entries[at] = &builder->entry;
+    builder->catalog.n_entry++;
+}
+
+/* Remember since when backups are sealed for the current recovery keys. Whoever has only these keys
+ * needs a snapshot from keys_since or later: the changes after an older one are partly sealed for
+ * the old keys. If no keys were known before, they are taken to be the same. */
+static void record_recovery_keys(Strongroom__BackupChain *chain, const ProtobufCBinaryData *keys)
+{
+    bool same = chain->keys.len == keys->len &&
+                (keys->len == 0 || memcmp(chain->keys.data, keys->data, keys->len) == 0);
+    if (!same) {
+        chain->keys_since = chain->keys.len == 0 ? 0 : chain->until_revision;
+        chain->keys = *keys;
+    }
+}
+
+static void advance_chain(struct sr_catalog_builder *builder,
+                          const Strongroom__BackupComplete *completion)
+{
+    Strongroom__BackupChain *chain = &builder->chain;
+    record_recovery_keys(chain, &completion->keys);
+    int64_t before = chain->until_revision;
+    chain->last_sequence = builder->claim.sequence;
+    chain->last_manifest_sha256 = completion->manifest_sha256;
+    chain->until_revision = completion->until_revision;
+    chain->audit_until = completion->audit_until;
+    chain->finished_ms = completion->finished_ms;
+    chain->newest_change_ms = completion->newest_change_ms;
+    chain->completed++;
+    chain->failure = empty_string();
+    if (completion->since_revision > 0 &&
+        (chain->since_revision == 0 || completion->since_revision > before)) {
+        chain->since_revision = completion->since_revision;
+    }
+    if (chain->kind == SR_ARCHIVE_INCREMENTAL) {
+        chain->oldest_sequence =
+            chain->oldest_sequence == 0 ? chain->last_sequence : chain->oldest_sequence;
+        chain->objects++;
+        chain->bytes += completion->size;
+    }
+}
+
+static bool is_valid_completion(const Strongroom__BackupComplete *completion)
+{
+    return completion->archive_id.len == SR_ARCHIVE_ID_BYTES &&
+           completion->manifest_sha256.len == SR_SHA256_BYTES && completion->until_revision >= 1 &&
+           completion->size > 0 &&
+           (completion->state_hash.len == 0 || completion->state_hash.len == SR_SHA256_BYTES) &&
+           (completion->keys.len == 0 || completion->keys.len == SR_KEY_ID_BYTES);
+}
+
+/* Whether the chain already contains @completion. Then a member has repeated its proposal, as it
+ * did not hear of the first result. With go_on the claim still exists, but it has moved on to the
+ * next sequence, which is not the one of @completion. */
+static bool is_duplicate(const Strongroom__BackupChain *chain,
+                         const Strongroom__BackupComplete *completion)
+{
+    return chain->last_manifest_sha256.len == completion->manifest_sha256.len &&
+           memcmp(chain->last_manifest_sha256.data, completion->manifest_sha256.data,
+                  completion->manifest_sha256.len) == 0;
+}
+
+static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
+                                        const Strongroom__BackupComplete *completion)
+{
+    size_t at = find_claim(builder, completion->number);
+    if (at == builder->catalog.n_claim) {
+        return SR_API_BACKUP_CLAIM_LOST;
+    }
+    edit_claim(builder, at);
+    if (!is_valid_completion(completion) ||
+        !sr_backup_edit_chain(builder, builder->claim.target, builder->claim.kind) ||
+        completion->until_revision < builder->chain.until_revision) {
+        return SR_API_BACKUP_INVALID;
+    }
+    if (is_duplicate(&builder->chain, completion)) {
+        return SR_API_NONE;
+    }
+    if (builder->claim.kind == SR_ARCHIVE_FULL &&
+        builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
+        return SR_API_BACKUP_CATALOG_FULL;
+    }
+    sr_backup_compare_clocks(builder, completion);
+    if (builder->claim.kind == SR_ARCHIVE_FULL) {
+        add_entry(builder, completion);
+    }
+    advance_chain(builder, completion);
+    if (completion->keep_claim) {
+        builder->claim.sequence = ++builder->chain.claimed_sequence;
+        builder->claim.started_ms = completion->finished_ms;
+        builder->claim.renewals++;
+    } else {
+        drop_claim(builder, at);
+    }
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
+                                    const Strongroom__BackupFail *fail)
+{
+    size_t at = find_claim(builder, fail->number);
+    if (at == builder->catalog.n_claim) {
+        return SR_API_BACKUP_CLAIM_LOST;
+    }
+    if (fail->reason[0] == 0 ||
+        !sr_backup_edit_chain(builder, builder->claims[at]->target, builder->claims[at]->kind)) {
+        return SR_API_BACKUP_INVALID;
+    }
+    record_failure(builder, fail->now_ms, sr_backup_copy_reason(builder, fail->reason));
+    drop_claim(builder, at);
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+/* ---- All of it ---- */
+
+static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
+                                          const Strongroom__BackupChange *command)
+{
+    switch (command->change_case) {
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
+        return apply_claim(builder, command->claim);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:
+        return apply_renew(builder, command->renew);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
+        return apply_complete(builder, command->complete);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:
+        return apply_fail(builder, command->fail);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE:
+        return sr_backup_prune(builder, command->prune);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST:
+        return sr_backup_set_test_result(builder, command->restore_test);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET:
+        return sr_backup_remove_target(builder, command->remove_target);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING:
+        return sr_backup_set_missing(builder, command->missing);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX:
+        return apply_prefix(builder, command->set_prefix);
+    default:
+        return SR_API_BACKUP_INVALID;
+    }
+}
+
+enum sr_api_error sr_backup_execute(const Strongroom__BackupCatalog *catalog,
+                                    const Strongroom__BackupChange *command,
+                                    struct sr_buf *ret_packed)
+{
+    sr_check(ret_packed->size == 0);
+    struct sr_catalog_builder builder;
+    sr_catalog_builder_init(&builder, catalog);
+    enum sr_api_error error = apply_to_builder(&builder, command);
+    if (error == SR_API_NONE && builder.changed) {
+        builder.catalog.epoch++;
+        size_t size = strongroom__backup_catalog__get_packed_size(&builder.catalog);
+        (void)strongroom__backup_catalog__pack(&builder.catalog, sr_buf_extend(ret_packed, size));
+    }
+    return error;
+}

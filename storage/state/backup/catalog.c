@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Keeps the backup catalogue and the archive secret together. The record holds a digest of the
+ * secret, so the state hash covers the secret without showing it.
+ */
+#include "storage/state/backup/catalog.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/secret.h"
+#include "proto/level.h"
+#include "proto/message.h"
+#include "storage/encryption/curves.h"
+#include "storage/encryption/rotation_chain.h"
+#include "storage/state/backup/backup_command.h"
+
+#define HASH_LABEL "strongroom archive secret"
+
+/* ---- One record ---- */
+
+/* The digest of the secret, which the record and so the state hash contain. */
+static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], struct sr_err *err)
+{
+    uint8_t message[sizeof(HASH_LABEL) + SR_BACKUP_SECRET_BYTES];
+    memcpy(message, HASH_LABEL, sizeof(HASH_LABEL));
+    memcpy(message + sizeof(HASH_LABEL), packed.data, SR_BACKUP_SECRET_BYTES);
+    int status = sr_sha256((struct sr_bytes){message, sizeof(message)}, ret, err);
+    sr_secret_wipe(message, sizeof(message));
+    return status;
+}
+
+static Strongroom__BackupCatalog *unpack_catalog(const struct sr_system_record *system_record)
+{
+    return strongroom__backup_catalog__unpack(NULL, system_record == NULL ? 0 : system_record->size,
+                                              system_record == NULL ? NULL : system_record->packed);
+}
+
+/* Check that @secret belongs to @catalog. */
+static int check_secret(const Strongroom__BackupCatalog *catalog,
+                        const struct sr_system_record_secret *secret, struct sr_err *err)
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    int status = secret_digest((struct sr_bytes){secret->bytes, secret->size}, digest, err);
+    if (status == SR_OK && memcmp(digest, catalog->secret_sha256.data, sizeof(digest)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "archive secret: not that of the record");
+    }
+    return status;
+}
+
+int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record,
+                            struct sr_err *err)
+{
+    (void)store;
+    Strongroom__BackupCatalog *catalog = NULL;
+    if (sr_message_check(&strongroom__backup_catalog__descriptor, system_record->packed,
+                         system_record->size, NULL) == SR_OK) {
+        catalog = unpack_catalog(system_record);
+    }
+    int status = catalog != NULL && sr_backup_catalog_is_valid(catalog)
+                     ? check_secret(catalog, system_record->secret, err)
+                     : sr_err_set(err, SR_CORRUPT, "off-site record: malformed");
+    if (status == SR_OK) {
+        system_record->epoch = catalog->epoch;
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    return status;
+}
+
+/* Backup jobs call sr_store_keep_after only once they run. Until then, keep everything that the
+ * record shows as not yet backed up. */
+void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record)
+{
+    Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
+    if (catalog != NULL) {
+        sr_store_keep_after(store, sr_backup_uploaded_revision(catalog));
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+}
+
+/* ---- Apply ---- */
+
+/* Store the new record and add it to the state hash. Takes over the reference @secret. */
+static int install_catalog(struct sr_store *store, struct sr_statehash *hash,
+                           struct sr_bytes packed, struct sr_system_record_secret *secret,
+                           struct sr_err *err)
+{
+    const struct sr_system_record *before = store->system_records[SR_SYSTEM_CATALOG];
+    struct sr_system_record *next = sr_system_record_new(packed, secret);
+    next->epoch = before == NULL ? 1 : before->epoch + 1;
+    return sr_system_record_install(store, hash, SR_SYSTEM_CATALOG, next, err);
+}
+
+/* Create the first record, with the secret of an Init. */
+static int create_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
+                          struct sr_err *err)
+{
+    Strongroom__BackupCatalog catalog = STRONGROOM__BACKUP_CATALOG__INIT;
+    struct sr_backup_secret *secret = NULL;
+    struct sr_buf out = {0};
+    uint8_t digest[SR_SHA256_BYTES];
+    int status = secret_digest(packed, digest, err);
+    if (status == SR_OK) {
+        status = sr_backup_secret_unpack(packed.data, &secret, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    catalog.epoch = 1;
+    catalog.public_key = (ProtobufCBinaryData){SR_SIGNING_BYTES, secret->public_key};
+    catalog.wrapping_key_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->wrapping_key_id};
+    catalog.secret_sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
+    size_t size = strongroom__backup_catalog__get_packed_size(&catalog);
+    (void)strongroom__backup_catalog__pack(&catalog, sr_buf_extend(&out, size));
+    status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
+                             sr_system_record_secret_new(packed), err);
+    sr_backup_secret_free(secret);
+    sr_buf_close(&out);
+    return status;
+}
+
+static int apply_init(struct sr_store *store, struct sr_statehash *hash,
+                      const Strongroom__BackupInit *init, enum sr_api_error *ret_error,
+                      struct sr_err *err)
+{
+    struct sr_bytes packed = {init->secret.data, init->secret.len};
+    int status = SR_OK;
+    *ret_error = packed.size == SR_BACKUP_SECRET_BYTES ? SR_API_NONE : SR_API_BACKUP_INVALID;
+    if (*ret_error == SR_API_NONE && store->system_records[SR_SYSTEM_CATALOG] == NULL) {
+        status = create_catalog(store, hash, packed, err);
+    }
+    if (packed.size > 0) {
+        sr_secret_wipe(init->secret.data, init->secret.len);
+    }
+    return status;
+}
+
+static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
+                          const Strongroom__BackupRotateSecret *rotation,
+                          enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_bytes packed = {rotation->secret.data, rotation->secret.len};
+    struct sr_backup_secret *secret = NULL;
+    struct sr_buf out = {0};
+    uint8_t digest[SR_SHA256_BYTES];
+    uint8_t signature[SR_SIGNATURE_BYTES];
+    int status = SR_OK;
+    *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL ? SR_API_BACKUP_NO_CATALOG
+                 : packed.size != SR_BACKUP_SECRET_BYTES          ? SR_API_BACKUP_INVALID
+                                                                  : SR_API_NONE;
+    if (*ret_error == SR_API_NONE && (status = secret_digest(packed, digest, err)) == SR_OK &&
+        (status = sr_backup_secret_unpack(packed.data, &secret, err)) == SR_OK &&
+        (status = sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
+                                         secret->public_key, signature, err)) ==
+            SR_OK) { /* it begins with the seed */
+        Strongroom__BackupCatalog *catalog =
+            unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
+        sr_check(catalog != NULL); /* as below */
+        *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
+        strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    }
+    if (out.size > 0) {
+        status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
+                                 sr_system_record_secret_new(packed), err);
+    }
+    sr_backup_secret_free(secret);
+    sr_buf_close(&out);
+    if (packed.size > 0) {
+        sr_secret_wipe(rotation->secret.data, rotation->secret.len);
+    }
+    return status;
+}
+
+static int apply_other(struct sr_store *store, struct sr_statehash *hash,
+                       const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
+                       struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
+        *ret_error = SR_API_BACKUP_NO_CATALOG;
+        return SR_OK;
+    }
+    Strongroom__BackupCatalog *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
+    sr_check(before != NULL); /* it was unpacked, or packed, when it was taken over */
+    *ret_error = command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME
+                     ? sr_backup_set_secret_time(before, command->set_secret_time, &packed)
+                     : sr_backup_execute(before, command, &packed);
+    int status = SR_OK;
+    if (packed.size > 0) {
+        status = install_catalog(
+            store, hash, (struct sr_bytes){packed.data, packed.size},
+            sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
+    }
+    strongroom__backup_catalog__free_unpacked(before, NULL);
+    sr_buf_close(&packed);
+    return status;
+}
+
+static unsigned feature_level_of(const Strongroom__BackupChange *command)
+{
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
+        command->complete->sets_entry_time) {
+        return SR_FEATURE_LEVEL_LEASES;
+    }
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME ||
+        (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET &&
+         command->rotate_secret->replaces_key.len > 0)) {
+        return SR_FEATURE_LEVEL_AUDIT;
+    }
+    bool is_new = command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX ||
+                  command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING ||
+                  command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET ||
+                  (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
+                   command->complete->since_revision != 0) ||
+                  (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE &&
+                   command->prune->incremental_until != 0);
+    return is_new ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_BACKUP;
+}
+
+int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
+                    const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
+                    struct sr_err *err)
+{
+    if (store->options.feature_level < feature_level_of(command)) {
+        return sr_err_set(err, SR_FORMAT,
+                          "a command of feature level %u, but this node acts at level %u",
+                          feature_level_of(command), store->options.feature_level);
+    }
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_INIT) {
+        return apply_init(store, hash, command->init, ret_error, err);
+    }
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET) {
+        return apply_rotation(store, hash, command->rotate_secret, ret_error, err);
+    }
+    return apply_other(store, hash, command, ret_error, err);
+}
+
+/* ---- Any thread ---- */
+
+uint64_t sr_store_catalog_epoch(const struct sr_store *store)
+{
+    return atomic_load(&store->record_epochs[SR_SYSTEM_CATALOG]);
+}
+
+int sr_store_catalog(struct sr_store *store, Strongroom__BackupCatalog **ret, struct sr_err *err)
+{
+    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
+    Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
+    sr_system_record_unref(system_record);
+    if (catalog == NULL) {
+        return sr_err_set(err, SR_CORRUPT, "off-site record: malformed in memory");
+    }
+    *ret = catalog;
+    return SR_OK;
+}
+
+int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,
+                           struct sr_err *err)
+{
+    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
+    if (system_record == NULL) {
+        return sr_err_set(err, SR_NOT_FOUND, "the cluster has no archive secret yet");
+    }
+    int status = sr_backup_secret_unpack(system_record->secret->bytes, ret, err);
+    sr_system_record_unref(system_record);
+    return status;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The backup catalogue as a replicated part (storage/mvcc/system_record.h): how commands create and
+ * change it. The part's secret is the archive secret.
+ */
+#ifndef SR_STORAGE_STATE_BACKUP_CATALOG_H
+#define SR_STORAGE_STATE_BACKUP_CATALOG_H
+
+#include "proto/command.pb-c.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/kv/revision.h"
+
+/* For its row. */
+int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record,
+                            struct sr_err *err);
+void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record);
+
+/* Apply thread: execute @command, which belongs to the entry being applied. The secret in an Init
+ * is wiped afterwards. Fails only if the store fails, or with SR_FORMAT when this node acts at a
+ * lower feature level. */
+int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
+                    const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
+                    struct sr_err *err);
+
+#endif

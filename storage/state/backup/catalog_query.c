@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks backup catalogues and answers questions about them. These functions only read the record
+ * that the caller gives them.
+ */
+#include <string.h>
+
+#include "proto/limits.h"
+#include "storage/encryption/curves.h"
+#include "storage/state/backup/backup_command.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/backup/catalog_builder.h"
+
+/* ---- Bounds ---- */
+
+static bool chains_are_valid(const Strongroom__BackupCatalog *catalog)
+{
+    for (size_t i = 1; i < catalog->n_chain; i++) {
+        if (sr_backup_compare(catalog->chain[i - 1]->target, catalog->chain[i - 1]->kind,
+                              catalog->chain[i]->target, catalog->chain[i]->kind) >= 0) {
+            return false;
+        }
+    }
+    return catalog->n_chain <= SR_BACKUP_CHAINS_MAX;
+}
+
+/* Whether the claims are in order and each has a chain. So there are never more claims than
+ * chains. */
+static bool claims_are_valid(const Strongroom__BackupCatalog *catalog)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < catalog->n_claim; i++, at++) {
+        const Strongroom__BackupClaim *claim = catalog->claim[i];
+        while (at < catalog->n_chain &&
+               sr_backup_compare(catalog->chain[at]->target, catalog->chain[at]->kind,
+                                 claim->target, claim->kind) < 0) {
+            at++;
+        }
+        if (at == catalog->n_chain ||
+            sr_backup_compare(catalog->chain[at]->target, catalog->chain[at]->kind, claim->target,
+                              claim->kind) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool entries_are_valid(const Strongroom__BackupCatalog *catalog)
+{
+    for (size_t i = 1; i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *before = catalog->entry[i - 1];
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        int order = strcmp(before->target, entry->target);
+        if (order > 0 || (order == 0 && before->sequence >= entry->sequence)) {
+            return false;
+        }
+    }
+    return catalog->n_entry <= SR_BACKUP_ENTRIES_MAX;
+}
+
+static bool previous_keys_are_valid(const Strongroom__BackupCatalog *catalog)
+{
+    bool is_valid = catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX;
+    for (size_t i = 0; is_valid && i < catalog->n_retired_keys; i++) {
+        const Strongroom__BackupRetiredKey *previous = catalog->retired_keys[i];
+        is_valid = previous->public_key.len == SR_SIGNING_BYTES &&
+                   previous->wrapping_key_id.len == SR_KEY_ID_BYTES &&
+                   previous->signature.len == SR_SIGNATURE_BYTES;
+    }
+    return is_valid;
+}
+
+bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
+{
+    return catalog->epoch > 0 && catalog->public_key.len == SR_SIGNING_BYTES &&
+           catalog->wrapping_key_id.len == SR_KEY_ID_BYTES &&
+           catalog->secret_sha256.len == SR_SHA256_BYTES && previous_keys_are_valid(catalog) &&
+           chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog);
+}
+
+/* ---- Looking things up ---- */
+
+const Strongroom__BackupClaim *sr_backup_claim(const Strongroom__BackupCatalog *catalog,
+                                               const char *target, uint32_t kind)
+{
+    for (size_t i = 0; i < catalog->n_claim; i++) {
+        if (sr_backup_compare(catalog->claim[i]->target, catalog->claim[i]->kind, target, kind) ==
+            0) {
+            return catalog->claim[i];
+        }
+    }
+    return NULL;
+}
+
+const Strongroom__BackupChain *sr_backup_chain(const Strongroom__BackupCatalog *catalog,
+                                               const char *target, uint32_t kind)
+{
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        if (sr_backup_compare(catalog->chain[i]->target, catalog->chain[i]->kind, target, kind) ==
+            0) {
+            return catalog->chain[i];
+        }
+    }
+    return NULL;
+}
+
+const Strongroom__BackupEntry *sr_backup_entry(const Strongroom__BackupCatalog *catalog,
+                                               const char *target, uint64_t sequence)
+{
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        if (catalog->entry[i]->sequence == sequence &&
+            strcmp(catalog->entry[i]->target, target) == 0) {
+            return catalog->entry[i];
+        }
+    }
+    return NULL;
+}
+
+uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const char *target,
+                             uint64_t cluster_id)
+{
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+    return chain != NULL && chain->prefix_id != 0 ? chain->prefix_id : cluster_id;
+}
+
+#define DAY_MS UINT64_C(86400000)
+
+int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
+{
+    int64_t lowest = INT64_MAX;
+    uint64_t newest_ms = 0;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        newest_ms =
+            catalog->chain[i]->finished_ms > newest_ms ? catalog->chain[i]->finished_ms : newest_ms;
+    }
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *full = catalog->chain[i];
+        const Strongroom__BackupChain *incremental =
+            sr_backup_chain(catalog, full->target, SR_ARCHIVE_INCREMENTAL);
+        const Strongroom__BackupChain *last =
+            incremental != NULL && incremental->last_sequence > 0 ? incremental : full;
+        if (full->kind == SR_ARCHIVE_FULL && last->last_sequence > 0 &&
+            last->finished_ms + DAY_MS >= newest_ms && last->until_revision < lowest) {
+            lowest = last->until_revision;
+        }
+    }
+    return lowest;
+}
+
+const Strongroom__BackupEntry *sr_backup_newest(const Strongroom__BackupCatalog *catalog,
+                                                const char *target, bool tested)
+{
+    for (size_t i = catalog->n_entry; i > 0; i--) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i - 1];
+        if (strcmp(entry->target, target) == 0 && (entry->test_passed || !tested)) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__BackupClaim *claim,
+                           uint64_t now_ns, uint64_t ttl_ns)
+{
+    if (claim == NULL) {
+        *watch = (struct sr_backup_watch){0};
+        return false;
+    }
+    if (watch->number != claim->number || watch->renewals != claim->renewals) {
+        *watch = (struct sr_backup_watch){
+            .number = claim->number, .renewals = claim->renewals, .since_ns = now_ns};
+        return false;
+    }
+    return now_ns - watch->since_ns >= ttl_ns;
+}
+
+uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const char *target,
+                               int64_t since)
+{
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
+    if (chain == NULL || chain->last_sequence == 0 || chain->until_revision != since) {
+        chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+    }
+    return chain == NULL ? 0 : chain->audit_until;
+}
+
+uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
+                               bool with_changes)
+{
+    const Strongroom__BackupChain *incremental =
+        with_changes ? sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL) : NULL;
+    return sr_backup_audit_since(catalog, target,
+                                 incremental == NULL ? 0 : incremental->until_revision);
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Raising and clearing alarms. The record has them in order, and each only once.
+ */
+#include "base/check.h"
+#include "proto/rpc.pb-c.h"
+#include "storage/state/cluster/cluster_command.h"
+#include "storage/state/cluster/membership_builder.h"
+
+static size_t find_alarm(const Strongroom__Membership *membership,
+                         const Strongroom__AlarmInfo *alarm)
+{
+    size_t at = 0;
+    while (at < membership->n_alarms && (membership->alarms[at]->member_id != alarm->member_id ||
+                                         membership->alarms[at]->alarm != alarm->alarm)) {
+        at++;
+    }
+    return at;
+}
+
+bool sr_cluster_is_alarm(uint32_t alarm)
+{
+    return alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE || alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+}
+
+bool sr_cluster_alarm_is_before(const Strongroom__AlarmInfo *a, const Strongroom__AlarmInfo *b)
+{
+    return a->member_id < b->member_id || (a->member_id == b->member_id && a->alarm < b->alarm);
+}
+
+enum sr_api_error sr_cluster_raise_alarm(struct sr_membership_builder *builder,
+                                         const Strongroom__AlarmInfo *alarm)
+{
+    if (!sr_cluster_is_alarm(alarm->alarm)) {
+        return SR_API_ALARM_INVALID;
+    }
+    if (alarm->member_id != 0 &&
+        sr_cluster_member(&builder->membership, alarm->member_id) == NULL) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (find_alarm(&builder->membership, alarm) < builder->membership.n_alarms) {
+        return SR_API_NONE;
+    }
+    sr_check(builder->membership.n_alarms < SR_ALARMS_MAX); /* each is there only once */
+    builder->alarm = *alarm;
+    if (builder->alarm.index == 0) {
+        builder->alarm.index = builder->index;
+    }
+    size_t at = builder->membership.n_alarms++;
+    for (; at > 0 && sr_cluster_alarm_is_before(alarm, builder->alarms[at - 1]); at--) {
+        builder->alarms[at] = builder->alarms[at - 1];
+    }
+    builder->alarms[at] = &builder->alarm;
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_cluster_clear_alarm(struct sr_membership_builder *builder,
+                                         const Strongroom__AlarmInfo *alarm)
+{
+    if (!sr_cluster_is_alarm(alarm->alarm)) {
+        return SR_API_ALARM_INVALID;
+    }
+    size_t at = find_alarm(&builder->membership, alarm);
+    if (at == builder->membership.n_alarms) {
+        return SR_API_NONE;
+    }
+    builder->membership.n_alarms--;
+    for (; at < builder->membership.n_alarms; at++) {
+        builder->alarms[at] = builder->alarms[at + 1];
+    }
+    builder->changed = true;
+    return SR_API_NONE;
+}

@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The next record starts as a draft (membership_builder.h). This file changes the members in it;
+ * cluster_alarms.c changes the alarms.
+ */
+#include "storage/state/cluster/cluster_command.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/limits.h"
+#include "proto/member.h"
+#include "storage/state/cluster/membership_builder.h"
+
+/* ---- Looking ---- */
+
+static size_t find_member(const Strongroom__Membership *membership, uint64_t id)
+{
+    size_t at = 0;
+    while (at < membership->n_members && membership->members[at]->id != id) {
+        at++;
+    }
+    return at;
+}
+
+const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
+                                                uint64_t id)
+{
+    size_t at = find_member(membership, id);
+    return at < membership->n_members ? membership->members[at] : NULL;
+}
+
+static bool is_removed(const Strongroom__Membership *membership, uint64_t id)
+{
+    for (size_t i = 0; i < membership->n_removed; i++) {
+        if (membership->removed[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether a member other than @id has this name or address. An empty name belongs to nobody. */
+static bool has_name(const Strongroom__Membership *membership, uint64_t id, const char *name)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id != id && name[0] != 0 &&
+            strcmp(membership->members[i]->name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_address(const Strongroom__Membership *membership, uint64_t id, const char *address)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id != id &&
+            strcmp(membership->members[i]->peer_address, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static size_t count_voters(const Strongroom__Membership *membership)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        count += membership->members[i]->voter;
+    }
+    return count;
+}
+
+/* ---- Members ---- */
+
+/* Copy the member @id to draft->member, where it can be changed. */
+static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
+{
+    size_t at = find_member(&builder->membership, id);
+    if (at == builder->membership.n_members) {
+        return false;
+    }
+    builder->member = *builder->members[at];
+    builder->members[at] = &builder->member;
+    return true;
+}
+
+static void insert_member(struct sr_membership_builder *builder,
+                          const Strongroom__MemberInfo *member)
+{
+    sr_check(builder->membership.n_members < SR_MEMBERS_MAX);
+    size_t at = builder->membership.n_members++;
+    builder->member = *member;
+    while (at > 0 && builder->members[at - 1]->id > member->id) {
+        builder->members[at] = builder->members[at - 1];
+        at--;
+    }
+    builder->members[at] = &builder->member;
+    builder->changed = true;
+}
+
+/* Whether @init can be the first record: members sorted by id, no two alike, at least one voter. */
+static bool is_valid_initial(const Strongroom__Membership *init)
+{
+    if (init->n_members > SR_MEMBERS_MAX || init->n_removed > 0 || init->n_alarms > 0 ||
+        init->n_leaving > 0 || count_voters(init) == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < init->n_members; i++) {
+        const Strongroom__MemberInfo *member = init->members[i];
+        if (!sr_is_member(member, false) || has_name(init, member->id, member->name) ||
+            has_address(init, member->id, member->peer_address) ||
+            (i > 0 && init->members[i - 1]->id >= member->id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static enum sr_api_error apply_init(struct sr_membership_builder *builder,
+                                    const Strongroom__Membership *init)
+{
+    if (builder->membership.epoch > 0) {
+        return SR_API_MEMBERSHIP_CHANGED;
+    }
+    if (!is_valid_initial(init)) {
+        return SR_API_MEMBER_INVALID;
+    }
+    for (size_t i = 0; i < init->n_members; i++) {
+        builder->members[i] = init->members[i];
+    }
+    builder->membership.n_members = init->n_members;
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_add(struct sr_membership_builder *builder,
+                                   const Strongroom__MemberInfo *member)
+{
+    const Strongroom__Membership *membership = &builder->membership;
+    if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0) {
+        return SR_API_MEMBER_INVALID;
+    }
+    if (is_removed(membership, member->id)) {
+        return SR_API_MEMBER_REMOVED;
+    }
+    if (sr_cluster_member(membership, member->id) != NULL) {
+        return SR_API_MEMBER_EXISTS;
+    }
+    if (has_address(membership, member->id, member->peer_address)) {
+        return SR_API_PEER_URL_EXISTS;
+    }
+    if (has_name(membership, member->id, member->name)) {
+        return SR_API_MEMBER_NAME_EXISTS;
+    }
+    if (membership->n_members == SR_MEMBERS_MAX) {
+        return SR_API_TOO_MANY_MEMBERS;
+    }
+    if (!member->voter && membership->n_members - count_voters(membership) >= SR_LEARNERS_MAX) {
+        return SR_API_TOO_MANY_LEARNERS;
+    }
+    insert_member(builder, member);
+    return SR_API_NONE;
+}
+
+static void drop_alarms(struct sr_membership_builder *builder, uint64_t member_id)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < builder->membership.n_alarms; i++) {
+        if (builder->alarms[i]->member_id != member_id) {
+            builder->alarms[kept++] = builder->alarms[i];
+        }
+    }
+    builder->membership.n_alarms = kept;
+}
+
+static void record_removed(struct sr_membership_builder *builder, uint64_t id)
+{
+    if (builder->membership.n_removed == SR_REMOVED_MAX) {
+        memmove(builder->removed, builder->removed + 1,
+                sizeof(builder->removed) - sizeof(uint64_t));
+        builder->membership.n_removed--;
+    }
+    builder->removed[builder->membership.n_removed++] = id;
+}
+
+/* Keep a removed member in `leaving`, as its vote may be needed until Raft's configuration is
+ * without it. Only a member that has started and published itself can have a vote. */
+static void keep_leaving(struct sr_membership_builder *builder, Strongroom__MemberInfo *member)
+{
+    if (member->feature_level == 0 || member->token_hash.len > 0) {
+        return;
+    }
+    if (builder->membership.n_leaving == SR_MEMBERS_MAX) {
+        memmove(builder->leaving, builder->leaving + 1,
+                sizeof(builder->leaving) - sizeof(builder->leaving[0]));
+        builder->membership.n_leaving--;
+    }
+    builder->leaving[builder->membership.n_leaving++] = member;
+}
+
+static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uint64_t id, bool keep)
+{
+    size_t at = find_member(&builder->membership, id);
+    if (at == builder->membership.n_members) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (builder->members[at]->voter && count_voters(&builder->membership) == 1) {
+        return SR_API_NOT_ENOUGH_STARTED;
+    }
+    if (keep) {
+        keep_leaving(builder, builder->members[at]);
+    }
+    builder->membership.n_members--;
+    for (; at < builder->membership.n_members; at++) {
+        builder->members[at] = builder->members[at + 1];
+    }
+    drop_alarms(builder, id);
+    record_removed(builder, id);
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_update(struct sr_membership_builder *builder,
+                                      const Strongroom__MemberAddress *to)
+{
+    if (!edit_member(builder, to->id)) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (!sr_is_address(to->peer_address)) {
+        return SR_API_MEMBER_URLS_INVALID;
+    }
+    if (has_address(&builder->membership, to->id, to->peer_address)) {
+        return SR_API_PEER_URL_EXISTS;
+    }
+    builder->changed = strcmp(builder->member.peer_address, to->peer_address) != 0;
+    builder->member.peer_address = to->peer_address;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_promote(struct sr_membership_builder *builder, uint64_t id)
+{
+    if (!edit_member(builder, id)) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (builder->member.voter) {
+        return SR_API_NOT_A_LEARNER;
+    }
+    builder->member.voter = true;
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+static bool same_urls(const Strongroom__MemberInfo *a, const Strongroom__MemberInfo *b)
+{
+    if (a->n_client_urls != b->n_client_urls) {
+        return false;
+    }
+    for (size_t i = 0; i < a->n_client_urls; i++) {
+        if (strcmp(a->client_urls[i], b->client_urls[i]) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Whether @reported speaks for another data directory than the member's. Such a directory does not
+ * know what the member has promised to Raft. */
+static bool is_other_directory(const Strongroom__MemberInfo *member,
+                               const Strongroom__MemberInfo *reported)
+{
+    return member->incarnation != 0 && reported->incarnation != 0 &&
+           member->incarnation != reported->incarnation;
+}
+
+/* Take over what a node says about itself. Its name never changes, as its certificate has the same
+ * name. */
+static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
+                                          const Strongroom__MemberInfo *reported)
+{
+    Strongroom__MemberInfo *member = &builder->member;
+    if (!sr_is_member(reported, false) || reported->feature_level == 0 ||
+        (member->name[0] != 0 && strcmp(member->name, reported->name) != 0)) {
+        return SR_API_MEMBER_INVALID;
+    }
+    if (has_name(&builder->membership, reported->id, reported->name)) {
+        return SR_API_MEMBER_NAME_EXISTS;
+    }
+    if (is_other_directory(member, reported)) {
+        return SR_API_MEMBER_CLAIMED;
+    }
+    bool is_first_publish = member->incarnation == 0 && reported->incarnation != 0;
+    builder->changed = is_first_publish || strcmp(member->name, reported->name) != 0 ||
+                       strcmp(member->zone, reported->zone) != 0 ||
+                       member->feature_level != reported->feature_level ||
+                       member->token_hash.len > 0 || !same_urls(member, reported);
+    member->name = reported->name;
+    member->zone = reported->zone;
+    member->n_client_urls = reported->n_client_urls;
+    member->client_urls = reported->client_urls;
+    member->feature_level = reported->feature_level;
+    member->token_hash = (ProtobufCBinaryData){0};
+    member->incarnation = is_first_publish ? reported->incarnation : member->incarnation;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_publish(struct sr_membership_builder *builder,
+                                       const Strongroom__MemberInfo *reported)
+{
+    return edit_member(builder, reported->id) ? apply_attributes(builder, reported)
+                                              : SR_API_MEMBER_NOT_FOUND;
+}
+
+static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__MemberInfo *b)
+{
+    return a->token_hash.len > 0 && a->token_hash.len == b->token_hash.len &&
+           memcmp(a->token_hash.data, b->token_hash.data, a->token_hash.len) == 0;
+}
+
+/* A node takes the place of an added member; only one can. Until it has published itself, it may
+ * repeat this request, as the answer may have been lost. */
+static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
+                                     const Strongroom__MemberInfo *reported)
+{
+    if (!edit_member(builder, reported->id)) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (reported->incarnation != 0) {
+        return SR_API_MEMBER_INVALID; /* a node without a data directory has none */
+    }
+    if (builder->member.feature_level > 0) {
+        return same_claim(&builder->member, reported) ? SR_API_NONE : SR_API_MEMBER_CLAIMED;
+    }
+    enum sr_api_error error = apply_attributes(builder, reported);
+    builder->member.token_hash = reported->token_hash;
+    return error;
+}
+
+/* ---- All of it ---- */
+
+static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
+                                          const Strongroom__ClusterChange *command)
+{
+    switch (command->change_case) {
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
+        return apply_init(builder, command->init);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
+        return apply_add(builder, command->add);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
+        return apply_remove(builder, command->remove, command->keep_leaving);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
+        return apply_update(builder, command->update);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
+        return apply_promote(builder, command->promote);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
+        return apply_publish(builder, command->publish);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
+        return apply_claim(builder, command->claim);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
+        return sr_cluster_raise_alarm(builder, command->raise);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
+        return sr_cluster_clear_alarm(builder, command->clear);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
+        /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
+        builder->changed = builder->membership.restarting != 0 || command->restarting != 0;
+        builder->membership.restarting = command->restarting;
+        return SR_API_NONE;
+    default:
+        return SR_API_NONE; /* a Check changes nothing here */
+    }
+}
+
+enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
+                                     const Strongroom__ClusterChange *command, uint64_t index,
+                                     struct sr_buf *ret_packed)
+{
+    sr_check(ret_packed->size == 0);
+    if (command->expected_epoch != 0 && command->expected_epoch != membership->epoch) {
+        return SR_API_MEMBERSHIP_CHANGED;
+    }
+    if (membership->epoch == 0 && command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
+        command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
+        return SR_API_MEMBERSHIP_UNKNOWN;
+    }
+    struct sr_membership_builder builder;
+    sr_membership_builder_init(&builder, membership, index);
+    enum sr_api_error error = apply_to_builder(&builder, command);
+    if (error == SR_API_NONE && builder.changed) {
+        builder.membership.epoch++;
+        size_t size = strongroom__membership__get_packed_size(&builder.membership);
+        strongroom__membership__pack(&builder.membership, sr_buf_extend(ret_packed, size));
+    }
+    return error;
+}

@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Applies changes to the cluster record and derives from it what other threads often ask for: the
+ * alarms and the feature level.
+ */
+#include "storage/state/cluster/membership.h"
+
+#include <limits.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/level.h"
+#include "proto/message.h"
+#include "proto/validate.h"
+#include "storage/mvcc/lease/leases.h"
+#include "storage/state/audit/audit.h"
+#include "storage/state/cluster/cluster_command.h"
+
+/* ---- One record ---- */
+
+/* Whether more than half of the voters' disks have room. */
+static bool quorum_has_space(const Strongroom__Membership *membership)
+{
+    size_t voters = 0;
+    size_t full = 0;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        voters += membership->members[i]->voter;
+        for (size_t k = 0; membership->members[i]->voter && k < membership->n_alarms; k++) {
+            full += membership->alarms[k]->member_id == membership->members[i]->id &&
+                    membership->alarms[k]->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+        }
+    }
+    return voters == 0 || voters - full > voters / 2;
+}
+
+static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own_id)
+{
+    unsigned alarms = 0;
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        const Strongroom__AlarmInfo *alarm = membership->alarms[i];
+        if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
+            alarms |= SR_ALARM_NO_SPACE | (alarm->member_id == 0 ? SR_ALARM_NO_PUTS : 0u);
+        } else if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
+            alarms |= SR_ALARM_CORRUPT | (alarm->member_id == own_id ? SR_ALARM_CORRUPT_HERE : 0u);
+        }
+    }
+    return quorum_has_space(membership) ? alarms : alarms | SR_ALARM_NO_PUTS;
+}
+
+/* Unpack a record that may come from outside; NULL when it is not valid. protobuf-c keeps unknown
+ * fields, and may pack them into bytes that it cannot read again. sr_message_check rules that out
+ * first. */
+static Strongroom__Membership *unpack_untrusted(struct sr_bytes packed)
+{
+    int status =
+        sr_message_check(&strongroom__membership__descriptor, packed.data, packed.size, NULL);
+    Strongroom__Membership *membership =
+        status == SR_OK ? strongroom__membership__unpack(NULL, packed.size, packed.data) : NULL;
+    if (membership != NULL && !sr_membership_is_valid(membership)) {
+        strongroom__membership__free_unpacked(membership, NULL);
+        membership = NULL;
+    }
+    return membership;
+}
+
+int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record,
+                        struct sr_err *err)
+{
+    Strongroom__Membership *membership =
+        unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
+    if (membership == NULL) {
+        return sr_err_set(err, SR_CORRUPT, "cluster record: malformed");
+    }
+    system_record->epoch = membership->epoch;
+    system_record->cached[SR_CLUSTER_ALARMS] = alarms_of(membership, store->options.member_id);
+    system_record->cached[SR_CLUSTER_FEATURE_LEVEL] = sr_cluster_feature_level(membership);
+    strongroom__membership__free_unpacked(membership, NULL);
+    return SR_OK;
+}
+
+void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record)
+{
+    atomic_store(&store->alarms, system_record->cached[SR_CLUSTER_ALARMS]);
+    atomic_store(&store->lmdb.may_shorten,
+                 system_record->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
+}
+
+void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
+{
+    Strongroom__Membership *membership = unpack_untrusted(packed);
+    if (membership != NULL) {
+        atomic_store(&store->lmdb.may_shorten,
+                     sr_cluster_feature_level(membership) >= SR_FEATURE_LEVEL_SHORT);
+        strongroom__membership__free_unpacked(membership, NULL);
+    }
+}
+
+/* ---- Apply ---- */
+
+/* The state hash covers how the system records changed. Also hash the ones that are in use now. */
+static int run_consistency_check(struct sr_store *store, struct sr_statehash *hash,
+                                 struct sr_err *err)
+{
+    struct sr_store_check check = {.index = store->apply.applied_index + 1,
+                                   .revision = store->apply.revision};
+    sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        const struct sr_system_record *system_record = store->system_records[id];
+        if (system_record != NULL) {
+            sr_statehash_system_record(
+                hash, store->record_types[id].event,
+                (struct sr_bytes){system_record->packed, system_record->size});
+        }
+    }
+    int status = sr_statehash_end(hash, check.hash, err);
+    if (status == SR_OK) {
+        pthread_mutex_lock(&store->mutex);
+        store->check = check;
+        pthread_mutex_unlock(&store->mutex);
+    }
+    return status;
+}
+
+/* Store the new record and add it to the state hash. */
+static int install_membership(struct sr_store *store, struct sr_statehash *hash,
+                              struct sr_bytes packed, struct sr_err *err)
+{
+    struct sr_system_record *next = sr_system_record_new(packed, NULL);
+    int status = sr_membership_check(store, next, err);
+    if (status != SR_OK) {
+        sr_system_record_unref(next);
+        return status;
+    }
+    return sr_system_record_install(store, hash, SR_SYSTEM_MEMBERSHIP, next, err);
+}
+
+static Strongroom__Membership *unpack_membership(const struct sr_system_record *system_record)
+{
+    return strongroom__membership__unpack(NULL, system_record == NULL ? 0 : system_record->size,
+                                          system_record == NULL ? NULL : system_record->packed);
+}
+
+static int update_membership(struct sr_store *store, struct sr_statehash *hash,
+                             const Strongroom__ClusterChange *command, struct sr_reply *reply,
+                             enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    Strongroom__Membership *before = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
+    Strongroom__Membership *after = NULL;
+    sr_check(before != NULL); /* it was unpacked when it was taken over */
+    int status = SR_OK;
+    *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
+    if (packed.size > 0) {
+        status = install_membership(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
+    }
+    if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
+        after = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
+        sr_check(after != NULL);
+        sr_cluster_pack_response(before, after, command, &reply->buf);
+        strongroom__membership__free_unpacked(after, NULL);
+    }
+    strongroom__membership__free_unpacked(before, NULL);
+    sr_buf_close(&packed);
+    return status;
+}
+
+/* Whether @membership has fields that only nodes from SR_FEATURE_LEVEL_TRUST on know. */
+static bool needs_trust(const Strongroom__Membership *membership)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->incarnation != 0) {
+            return true;
+        }
+    }
+    return membership->n_leaving > 0;
+}
+
+/* The feature level that a node needs for @command. */
+static unsigned feature_level_of(const Strongroom__ClusterChange *command)
+{
+    if (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING) {
+        return SR_FEATURE_LEVEL_AUDIT;
+    }
+    bool trusts = (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
+                   needs_trust(command->init)) ||
+                  command->keep_leaving ||
+                  (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH &&
+                   command->publish->incarnation != 0);
+    return trusts ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
+}
+
+int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
+                     const Strongroom__ClusterChange *command, struct sr_reply *reply,
+                     enum sr_api_error *ret_error, struct sr_err *err)
+{
+    if (store->options.feature_level < feature_level_of(command)) {
+        return sr_err_set(err, SR_FORMAT,
+                          "a command of feature level %u, but this node acts at level %u",
+                          feature_level_of(command), store->options.feature_level);
+    }
+    bool is_check = command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    int status = is_check ? run_consistency_check(store, hash, err) : SR_OK;
+    return status == SR_OK ? update_membership(store, hash, command, reply, ret_error, err)
+                           : status;
+}
+
+/* Whether @command adds to the state. As in etcd, a grant counts as a put. */
+static bool has_put(const Strongroom__Command *command)
+{
+    return (command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE &&
+            command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
+           (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
+            sr_txn_has_put(command->txn));
+}
+
+enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
+                                          const Strongroom__Command *command)
+{
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
+    unsigned alarms = system_record == NULL ? 0 : system_record->cached[SR_CLUSTER_ALARMS];
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH) {
+        return SR_API_NONE;
+    }
+    if ((alarms & SR_ALARM_CORRUPT) != 0) {
+        return SR_API_CORRUPT;
+    }
+    return (alarms & SR_ALARM_NO_PUTS) != 0 && has_put(command) ? SR_API_NO_SPACE : SR_API_NONE;
+}
+
+/* ---- Any thread ---- */
+
+unsigned sr_store_required_feature_level(struct sr_store *store)
+{
+    Strongroom__Membership *membership = NULL;
+    unsigned level = 0;
+    if (sr_store_membership(store, &membership, NULL) == SR_OK && membership->epoch > 0) {
+        level = needs_trust(membership) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
+    }
+    strongroom__membership__free_unpacked(membership, NULL);
+    if (sr_store_audit_epoch(store) > 0 ||
+        atomic_load(&store->record_epochs[SR_SYSTEM_ERASURE]) > 0) {
+        return SR_FEATURE_LEVEL_AUDIT;
+    }
+    return sr_leases_granted(store) > 0 ? SR_FEATURE_LEVEL_LEASES : level;
+}
+
+uint64_t sr_store_membership_epoch(const struct sr_store *store)
+{
+    return atomic_load(&store->record_epochs[SR_SYSTEM_MEMBERSHIP]);
+}
+
+bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t id)
+{
+    for (size_t i = 0; i < membership->n_removed; i++) {
+        if (membership->removed[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+unsigned sr_cluster_feature_level(const Strongroom__Membership *membership)
+{
+    unsigned level = UINT_MAX;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        unsigned one = membership->members[i]->feature_level;
+        level = one > 0 && one < level ? one : level;
+    }
+    return level == UINT_MAX ? 0 : level;
+}
+
+unsigned sr_store_alarms(const struct sr_store *store)
+{
+    return atomic_load(&store->alarms);
+}
+
+int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err)
+{
+    struct sr_system_record *system_record =
+        sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
+    Strongroom__Membership *membership = unpack_membership(system_record);
+    sr_system_record_unref(system_record);
+    if (membership == NULL) {
+        return sr_err_set(err, SR_CORRUPT, "cluster record: malformed in memory");
+    }
+    *ret = membership;
+    return SR_OK;
+}
+
+void sr_store_last_check(struct sr_store *store, struct sr_store_check *ret)
+{
+    pthread_mutex_lock(&store->mutex);
+    *ret = store->check;
+    pthread_mutex_unlock(&store->mutex);
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The cluster record as a replicated part (storage/mvcc/system_record.h): how commands change it,
+ * and how its alarms affect other commands.
+ */
+#ifndef SR_STORAGE_STATE_CLUSTER_MEMBERSHIP_H
+#define SR_STORAGE_STATE_CLUSTER_MEMBERSHIP_H
+
+#include "proto/command.pb-c.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/kv/revision.h"
+
+/* The facts that the part keeps ready. */
+enum {
+    SR_CLUSTER_ALARMS,       /* SR_ALARM_*, for this member */
+    SR_CLUSTER_FEATURE_LEVEL /* see sr_cluster_feature_level */
+};
+
+/* For its row. */
+int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record,
+                        struct sr_err *err);
+void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record);
+/* @store is being filled from a snapshot with the record @packed, which it gets last. Store its
+ * versions in the form of that record's feature level. Bytes that are no record change nothing. */
+void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed);
+
+/* Apply thread: execute @command, which belongs to the entry being applied. Fails only if the store
+ * fails, or with SR_FORMAT when this node acts at a lower feature level. */
+int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
+                     const Strongroom__ClusterChange *command, struct sr_reply *reply,
+                     enum sr_api_error *ret_error, struct sr_err *err);
+/* Apply thread: whether an alarm forbids @command. SR_API_NONE, or the error to answer with. */
+enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
+                                          const Strongroom__Command *command);
+
+#endif

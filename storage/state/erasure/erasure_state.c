@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks and reads the record of erasures.
+ */
+#include "storage/state/erasure/erasure_state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/backup.pb-c.h"
+#include "proto/cluster.pb-c.h"
+#include "proto/message.h"
+#include "proto/subject.h"
+#include "storage/encryption/archive_key.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/kv/range.h"
+
+enum { PENDING, PROBLEMS }; /* the facts of the part */
+
+static bool is_valid(const Strongroom__ErasureState *state)
+{
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (!sr_subject_pattern_is_valid(state->patterns[i]->text)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        struct sr_bytes subject = sr_bytes_from(state->hidden[i]->subject);
+        if (subject.size == 0 || subject.size > SR_KEY_BYTES_MAX || state->hidden_epoch == 0 ||
+            (i > 0 &&
+             sr_bytes_compare(sr_bytes_from(state->hidden[i - 1]->subject), subject) >= 0)) {
+            return false;
+        }
+    }
+    return state->epoch > 0 && state->epoch < INT64_MAX && state->key_epoch > 0 &&
+           state->completed <= state->erasures && state->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
+           state->n_pending <= SR_ERASURES_LISTED_MAX &&
+           state->n_members + state->n_targets <= SR_KEY_HOLDERS_MAX &&
+           state->n_previous_clusters <= SR_PREVIOUS_CLUSTERS_MAX;
+}
+
+static struct sr_hidden *list_hidden(const Strongroom__ErasureState *state)
+{
+    size_t size = sizeof(struct sr_hidden) + state->n_hidden * sizeof(struct sr_hidden_subject);
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        size += state->hidden[i]->subject.len;
+    }
+    struct sr_hidden *hidden = sr_alloc(size);
+    uint8_t *bytes = (uint8_t *)&hidden->list[state->n_hidden];
+    hidden->epoch = state->hidden_epoch;
+    hidden->count = state->n_hidden;
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        ProtobufCBinaryData subject = state->hidden[i]->subject;
+        memcpy(bytes, subject.data, subject.len);
+        hidden->list[i] =
+            (struct sr_hidden_subject){{bytes, subject.len}, state->hidden[i]->revision};
+        bytes += subject.len;
+    }
+    return hidden;
+}
+
+int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record,
+                           struct sr_err *err)
+{
+    (void)store;
+    struct sr_arena arena;
+    sr_arena_init(&arena, (size_t)SR_UNPACK_BYTES_MAX);
+    const Strongroom__ErasureState *state =
+        (const Strongroom__ErasureState *)sr_message_unpack_known(
+            &strongroom__erasure_state__descriptor, &arena, system_record->packed,
+            system_record->size, NULL);
+    system_record->epoch = state != NULL && is_valid(state) ? state->epoch : 0;
+    if (system_record->epoch > 0) {
+        system_record->hidden = state->hidden_epoch > 0 ? list_hidden(state) : NULL;
+        system_record->cached[PENDING] = (unsigned)(state->erasures - state->completed);
+        for (size_t i = 0; i < state->n_targets; i++) {
+            system_record->cached[PROBLEMS] += state->targets[i]->error[0] != 0;
+        }
+    }
+    sr_arena_close(&arena);
+    return system_record->epoch > 0
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "the record of erasures: malformed");
+}
+
+void sr_erasure_state_published(struct sr_store *store,
+                                const struct sr_system_record *system_record)
+{
+    sr_gauge_set(&store->metrics.hidden_subjects,
+                 system_record->hidden == NULL ? 0 : (int64_t)system_record->hidden->count);
+    sr_gauge_set(&store->metrics.erasures_pending, system_record->cached[PENDING]);
+    sr_gauge_set(&store->metrics.erasure_problems, system_record->cached[PROBLEMS]);
+}
+
+static void *unpack(const ProtobufCMessageDescriptor *descriptor,
+                    const struct sr_system_record *system_record)
+{
+    void *state = system_record == NULL
+                      ? protobuf_c_message_unpack(descriptor, NULL, 0, NULL)
+                      : protobuf_c_message_unpack(descriptor, NULL, system_record->size,
+                                                  system_record->packed);
+    sr_check(state != NULL);
+    return state;
+}
+
+Strongroom__ErasureState *sr_erasure_unpack(const struct sr_system_record *system_record)
+{
+    return unpack(&strongroom__erasure_state__descriptor, system_record);
+}
+
+void sr_erasure_free(Strongroom__ErasureState *state)
+{
+    strongroom__erasure_state__free_unpacked(state, NULL);
+}
+
+Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
+                                              struct sr_subjects_point *ret_point,
+                                              uint64_t *ret_index)
+{
+    pthread_mutex_lock(&store->mutex);
+    struct sr_system_record *system_record =
+        sr_system_record_ref(store->published_records[SR_SYSTEM_ERASURE]);
+    *ret_point = store->published.subjects;
+    *ret_index = store->published.applied_index;
+    pthread_mutex_unlock(&store->mutex);
+    Strongroom__ErasureState *state = sr_erasure_unpack(system_record);
+    sr_system_record_unref(system_record);
+    return state;
+}
+
+Strongroom__ErasureState *sr_store_erasure(struct sr_store *store)
+{
+    struct sr_subjects_point point;
+    uint64_t index;
+    return sr_store_erasure_at(store, &point, &index);
+}
+
+bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureState *state)
+{
+    return state->epoch > 0 && state->cluster_id != store->options.cluster_id;
+}
+
+bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision)
+{
+    return atomic_load(&store->compacted_to) >= revision;
+}
+
+/* ---- Patterns ---- */
+
+bool sr_erasure_has_pattern(const Strongroom__ErasureState *state, const char *text)
+{
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (strcmp(state->patterns[i]->text, text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void sr_subject_patterns_update(struct sr_subject_patterns *patterns,
+                                const struct sr_system_record *system_record)
+{
+    if (system_record == NULL || system_record->epoch == patterns->epoch) {
+        return;
+    }
+    Strongroom__ErasureState *state = sr_erasure_unpack(system_record);
+    patterns->epoch = state->epoch;
+    patterns->key_epoch = state->key_epoch;
+    patterns->count = state->n_patterns;
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        (void)snprintf(patterns->list[i].text, sizeof(patterns->list[i].text), "%s",
+                       state->patterns[i]->text);
+        patterns->list[i].key_epoch = state->patterns[i]->key_epoch;
+    }
+    sr_erasure_free(state);
+}
+
+size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, struct sr_bytes key,
+                                 uint32_t key_epoch)
+{
+    for (size_t i = 0; i < patterns->count; i++) {
+        size_t size = sr_subject_size(patterns->list[i].text, key);
+        if (size > 0 && size <= SR_KEY_BYTES_MAX && patterns->list[i].key_epoch <= key_epoch) {
+            return size;
+        }
+    }
+    return 0;
+}
+
+/* ---- Who holds keys ---- */
+
+const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureState *state,
+                                                   uint64_t id)
+{
+    static const Strongroom__ErasureMember none = STRONGROOM__ERASURE_MEMBER__INIT;
+    for (size_t i = 0; i < state->n_members; i++) {
+        if (state->members[i]->id == id) {
+            return state->members[i];
+        }
+    }
+    return &none;
+}
+
+const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureState *state,
+                                                   const char *name)
+{
+    static const Strongroom__ErasureTarget none = STRONGROOM__ERASURE_TARGET__INIT;
+    for (size_t i = 0; i < state->n_targets; i++) {
+        if (strcmp(state->targets[i]->name, name) == 0) {
+            return state->targets[i];
+        }
+    }
+    return &none;
+}
+
+static void add_holder(struct sr_key_holders *holders, const char *name, uint64_t member,
+                       uint64_t destroyed, uint64_t confirmed)
+{
+    holders->completed = confirmed < holders->completed ? confirmed : holders->completed;
+    if (holders->count < SR_KEY_HOLDERS_MAX) {
+        struct sr_key_holder *holder = &holders->list[holders->count++];
+        *holder = (struct sr_key_holder){.member = member, .destroyed = destroyed};
+        (void)snprintf(holder->name, sizeof(holder->name), "%s", name);
+    }
+}
+
+void sr_erasure_holders_of(const struct sr_system_record *cluster,
+                           const struct sr_system_record *backups,
+                           const Strongroom__ErasureState *state, struct sr_key_holders *ret)
+{
+    Strongroom__Membership *members = unpack(&strongroom__membership__descriptor, cluster);
+    Strongroom__BackupCatalog *catalog = unpack(&strongroom__backup_catalog__descriptor, backups);
+    ret->count = 0;
+    ret->completed = members->n_members > 0 ? state->erasures : 0;
+    for (size_t i = 0; i < members->n_members; i++) {
+        const Strongroom__MemberInfo *member = members->members[i];
+        uint64_t destroyed = sr_erasure_member(state, member->id)->destroyed;
+        add_holder(ret, member->name, member->id, destroyed, destroyed);
+    }
+    ret->on_members = ret->completed;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        const Strongroom__ErasureTarget *target = sr_erasure_target(state, chain->target);
+        if (chain->kind == SR_ARCHIVE_FULL) {
+            add_holder(ret, chain->target, 0, target->destroyed, target->confirmed);
+        }
+    }
+    strongroom__membership__free_unpacked(members, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+}
+
+void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureState *state,
+                        struct sr_key_holders *ret)
+{
+    struct sr_system_record *cluster = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
+    struct sr_system_record *backups = sr_system_record_published(store, SR_SYSTEM_CATALOG);
+    sr_erasure_holders_of(cluster, backups, state, ret);
+    sr_system_record_unref(cluster);
+    sr_system_record_unref(backups);
+}

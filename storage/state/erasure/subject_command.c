@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One walk over the values of a command serves both sides. It recurses no deeper than messages may
+ * be nested.
+ */
+#include "storage/state/erasure/subject_command.h"
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/subject.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/kv/range.h"
+
+struct walk {
+    enum sr_api_error (*visit)(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
+                               bool is_put);
+    void *arg;
+    enum sr_api_error error; /* the first; nothing is visited after it */
+};
+
+static void walk_txn(struct walk *walk, const Etcdserverpb__TxnRequest *txn);
+
+static void walk_put(struct walk *walk, Etcdserverpb__PutRequest *put)
+{
+    if (!put->ignore_value) {
+        walk->error = walk->visit(walk->arg, sr_bytes_from(put->key), &put->value, true);
+    }
+}
+
+static void walk_ops(struct walk *walk, Etcdserverpb__RequestOp *const *ops, size_t count)
+{
+    for (size_t i = 0; walk->error == SR_API_NONE && i < count; i++) {
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            walk_put(walk, ops[i]->request_put);
+        } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            walk_txn(walk, ops[i]->request_txn);
+        }
+    }
+}
+
+static void walk_txn(struct walk *walk, const Etcdserverpb__TxnRequest *txn)
+{
+    for (size_t i = 0; walk->error == SR_API_NONE && i < txn->n_compare; i++) {
+        Etcdserverpb__Compare *compare = txn->compare[i];
+        if (compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE) {
+            walk->error =
+                walk->visit(walk->arg, sr_bytes_from(compare->key), &compare->value, false);
+        }
+    }
+    walk_ops(walk, txn->success, txn->n_success);
+    walk_ops(walk, txn->failure, txn->n_failure);
+}
+
+static enum sr_api_error walk_command(struct walk walk, const Strongroom__Command *command)
+{
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+        walk_put(&walk, command->put);
+    } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
+        walk_txn(&walk, command->txn);
+    }
+    return walk.error;
+}
+
+/* ---- Sealing ---- */
+
+struct sr_subject_encryptor {
+    struct sr_store *store;
+    struct sr_subject_patterns patterns;
+    struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
+    /* Of the command that is being sealed. */
+    struct sr_arena arena;
+    Strongroom__Command *command;
+    char *const *configured;
+    size_t configured_count;
+};
+
+struct sr_subject_encryptor *sr_subject_encryptor_new(struct sr_store *store)
+{
+    struct sr_subject_encryptor *encryptor = sr_zalloc(sizeof(*encryptor));
+    encryptor->store = store;
+    sr_arena_init(&encryptor->arena, (size_t)SR_UNPACK_BYTES_MAX);
+    return encryptor;
+}
+
+void sr_subject_encryptor_free(struct sr_subject_encryptor *encryptor)
+{
+    if (encryptor != NULL) {
+        sr_subject_cipher_free(encryptor->cipher);
+        sr_arena_close(&encryptor->arena);
+        sr_free(encryptor);
+    }
+}
+
+bool sr_subject_encryptor_prefetch(struct sr_subject_encryptor *encryptor, struct sr_bytes key)
+{
+    size_t size = encryptor->cipher == NULL
+                      ? 0
+                      : sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
+    if (size > 0) {
+        sr_subject_prefetch(encryptor->cipher, (struct sr_bytes){key.data, size});
+    }
+    return size > 0;
+}
+
+static bool is_configured(const struct sr_subject_encryptor *encryptor, struct sr_bytes key)
+{
+    for (size_t i = 0; key.size <= SR_KEY_BYTES_MAX && i < encryptor->configured_count; i++) {
+        if (sr_subject_size(encryptor->configured[i], key) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum sr_api_error encrypt_value(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
+                                       bool is_put)
+{
+    struct sr_subject_encryptor *encryptor = arg;
+    Strongroom__Command *command = encryptor->command;
+    size_t subject_size = sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
+    if (subject_size == 0) {
+        return is_configured(encryptor, key) ? SR_API_SUBJECTS_UNKNOWN : SR_API_NONE;
+    }
+    if (command->key_epoch == 0) {
+        command->key_epoch = encryptor->patterns.key_epoch;
+        command->subjects_known = true;
+    }
+    if (encryptor->cipher == NULL) {
+        encryptor->cipher = sr_subject_cipher_new(encryptor->store->subjects);
+    }
+    ProtobufCBinaryData encrypted = {.len = value->len + SR_SUBJECT_OVERHEAD_BYTES};
+    encrypted.data = sr_arena_alloc(&encryptor->arena, encrypted.len);
+    if (encrypted.data == NULL) {
+        return SR_API_TOO_MANY_REQUESTS;
+    }
+    if (!sr_subject_encrypt(encryptor->cipher, key, subject_size, sr_bytes_from(*value),
+                            encrypted.data) &&
+        is_put) {
+        command->subjects_known = false;
+    }
+    *value = encrypted;
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryptor,
+                                             Strongroom__Command *command, char *const *configured,
+                                             size_t count)
+{
+    /* The epoch is taken before any key. If apply is still in it, no key has changed. */
+    if (atomic_load(&encryptor->store->record_epochs[SR_SYSTEM_ERASURE]) !=
+        encryptor->patterns.epoch) {
+        struct sr_system_record *system_record =
+            sr_system_record_published(encryptor->store, SR_SYSTEM_ERASURE);
+        sr_subject_patterns_update(&encryptor->patterns, system_record);
+        sr_system_record_unref(system_record);
+    }
+    if (encryptor->patterns.count + count == 0) {
+        return SR_API_NONE;
+    }
+    sr_arena_reset(&encryptor->arena);
+    encryptor->command = command;
+    encryptor->configured = configured;
+    encryptor->configured_count = count;
+    return walk_command((struct walk){.visit = encrypt_value, .arg = encryptor}, command);
+}
+
+/* ---- Applying ---- */
+
+struct admission {
+    struct sr_store *store;
+    const struct sr_subject_patterns *patterns;
+    const Strongroom__Command *command;
+    uint32_t rows; /* that the table will have, at most */
+};
+
+bool sr_subjects_are_known(const struct sr_store *store, const Strongroom__Command *command)
+{
+    return command->subjects_known && command->key_epoch == store->apply.subjects.epoch;
+}
+
+static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
+                                     bool is_put)
+{
+    struct admission *admission = arg;
+    struct sr_store *store = admission->store;
+    struct sr_bytes encrypted = sr_bytes_from(*value);
+    if (is_put && sr_hidden_find(store->system_records[SR_SYSTEM_ERASURE], key) != NULL) {
+        return SR_API_SUBJECT_HIDDEN;
+    }
+    size_t size =
+        sr_subject_patterns_match(admission->patterns, key, admission->command->key_epoch);
+    if (size == 0) {
+        return sr_subject_patterns_match(admission->patterns, key, UINT32_MAX) == 0
+                   ? SR_API_NONE
+                   : SR_API_SUBJECT_KEY_CHANGED;
+    }
+    if (size != sr_subject_size_in(encrypted)) {
+        return SR_API_ERASURE_INVALID;
+    }
+    struct sr_subject_cipher *cipher = sr_view_cipher(store->writer);
+    if (!is_put) {
+        value->len -= SR_SUBJECT_OVERHEAD_BYTES;
+        return sr_subject_decrypt(cipher, key, encrypted, value->data, NULL) == SR_OK
+                   ? SR_API_NONE
+                   : SR_API_SUBJECT_KEY_CHANGED;
+    }
+    if (sr_subjects_are_known(store, admission->command)) {
+        return SR_API_NONE;
+    }
+    struct sr_subject subject = sr_subject_of(cipher, key, encrypted);
+    enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, NULL);
+    if (state == SR_SUBJECT_NEW) {
+        return ++admission->rows <= SR_SUBJECTS_MAX ? SR_API_NONE : SR_API_TOO_MANY_SUBJECTS;
+    }
+    return state == SR_SUBJECT_KNOWN ? SR_API_NONE : SR_API_SUBJECT_KEY_CHANGED;
+}
+
+enum sr_api_error sr_subject_command_admit(struct sr_store *store,
+                                           struct sr_subject_patterns *patterns,
+                                           const Strongroom__Command *command)
+{
+    struct admission admission = {store, patterns, command, store->apply.subjects.rows};
+    sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
+    return patterns->count == 0
+               ? SR_API_NONE
+               : walk_command((struct walk){.visit = admit_value, .arg = &admission}, command);
+}
+
+bool sr_subject_register_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value)
+{
+    struct sr_store *store = change->store;
+    if (change->patterns == NULL ||
+        sr_subject_patterns_match(change->patterns, key, UINT32_MAX) == 0) {
+        return false;
+    }
+    if (!change->subjects_known) {
+        struct sr_subject subject = sr_subject_of(sr_view_cipher(change->view), key, value);
+        sr_check(sr_subjects_add(store->subjects, &subject));
+        store->apply.subjects = sr_subjects_point(store->subjects);
+    }
+    return true;
+}

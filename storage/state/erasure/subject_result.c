@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Apply knows no chance. So the salt is a keyed hash of the answer, as in SIV: two different
+ * answers never share a key.
+ */
+#include "storage/state/erasure/subject_result.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/encryption/aead.h"
+#include "storage/encryption/curves.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/store_internal.h"
+
+/* Read the list of subjects, and make one key of theirs. False: one of them is gone. */
+static bool join_keys(struct sr_store *store, struct sr_reader *reader,
+                      uint8_t ret_key[SR_KEY_BYTES])
+{
+    uint8_t key[SR_KEY_BYTES] = {0};
+    bool has_all = true;
+    memset(ret_key, 0, SR_KEY_BYTES);
+    (void)sr_read_u8(reader);
+    for (unsigned left = sr_read_u16(reader); has_all && left > 0; left--) {
+        struct sr_subject subject;
+        sr_read_copy(reader, subject.id, sizeof(subject.id));
+        subject.epoch = sr_read_u32(reader);
+        enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, key);
+        has_all = state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW;
+        sr_subject_derive(ret_key, SR_DERIVE_RESULT, (struct sr_bytes){key, sizeof(key)}, ret_key);
+    }
+    sr_secret_wipe(key, sizeof(key));
+    return has_all;
+}
+
+/* Whether the list of subjects at @reader has a hidden one. */
+static bool lists_hidden(struct sr_store *store, struct sr_reader reader)
+{
+    enum { ITEM_BYTES = SR_SUBJECT_ID_BYTES + 4 };
+    const struct sr_system_record *erasure = store->system_records[SR_SYSTEM_ERASURE];
+    const struct sr_hidden *hidden = erasure == NULL ? NULL : erasure->hidden;
+    (void)sr_read_u8(&reader);
+    struct sr_bytes items = sr_read_bytes(&reader, (size_t)sr_read_u16(&reader) * ITEM_BYTES);
+    for (size_t i = 0; hidden != NULL && i < hidden->count; i++) {
+        struct sr_subject subject =
+            sr_subject_named(sr_view_cipher(store->writer), hidden->list[i].prefix);
+        for (size_t at = 0; at < items.size; at += ITEM_BYTES) {
+            if (memcmp(items.data + at, subject.id, SR_SUBJECT_ID_BYTES) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Wipes @key. */
+static struct sr_aead *aead_of(uint8_t key[SR_KEY_BYTES], const uint8_t salt[SR_SALT_BYTES])
+{
+    sr_subject_derive(key, SR_DERIVE_RESULT, (struct sr_bytes){salt, SR_SALT_BYTES}, key);
+    struct sr_aead *aead = sr_aead_new(key);
+    sr_secret_wipe(key, SR_KEY_BYTES);
+    return aead;
+}
+
+static int encrypt_result(struct sr_store *store, struct sr_bytes result,
+                          const struct sr_buf *subjects, struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t salt[SR_SALT_BYTES];
+    struct sr_subject subject;
+    int status = sr_sha256(result, salt, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_buf_append_u8(out, 0);
+    sr_buf_append_u16(out, (uint16_t)(subjects->size / sizeof(subject)));
+    for (size_t at = 0; at < subjects->size; at += sizeof(subject)) {
+        memcpy(&subject, subjects->data + at, sizeof(subject));
+        sr_buf_append(out, subject.id, sizeof(subject.id));
+        sr_buf_append_u32(out, subject.epoch);
+    }
+    struct sr_reader reader = sr_reader_of(out->data, out->size);
+    sr_check(join_keys(store, &reader, key)); /* they have just opened the values */
+    sr_subject_derive(key, SR_DERIVE_SALT, (struct sr_bytes){salt, sizeof(salt)}, salt);
+    sr_buf_append(out, salt, sizeof(salt));
+    struct sr_aead *aead = aead_of(key, salt);
+    status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, result.data, result.size,
+                             sr_buf_extend(out, result.size + SR_AEAD_TAG_BYTES), err);
+    sr_aead_free(aead);
+    return status;
+}
+
+int sr_subject_result_store(struct sr_store *store, const struct sr_request_name *name,
+                            uint64_t digest, const struct sr_outcome *outcome, bool without_body,
+                            const struct sr_buf *subjects, struct sr_err *err)
+{
+    struct sr_bytes result = {outcome->body.data, outcome->body.size};
+    if (subjects->size == 0 || result.size == 0 ||
+        result.size > (size_t)SR_DEDUP_RESULT_BYTES_MAX) {
+        sr_requests_add(store, name, digest, outcome, without_body);
+        return SR_OK;
+    }
+    struct sr_outcome encrypted = {.error = outcome->error, .revision = outcome->revision};
+    int status = encrypt_result(store, result, subjects, &encrypted.body, err);
+    if (status == SR_OK) {
+        sr_requests_add(store, name, digest, &encrypted, without_body);
+    }
+    sr_buf_close(&encrypted.body);
+    return status;
+}
+
+int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome,
+                              struct sr_err *err)
+{
+    struct sr_buf *body = &outcome->body;
+    if (body->size == 0 || body->data[0] != 0) {
+        return SR_OK;
+    }
+    struct sr_reader reader = sr_reader_of(body->data, body->size);
+    uint8_t key[SR_KEY_BYTES];
+    int status = SR_CORRUPT;
+    if (!lists_hidden(store, reader) && join_keys(store, &reader, key) &&
+        sr_reader_left(&reader) >= SR_SALT_BYTES + SR_AEAD_TAG_BYTES) {
+        struct sr_aead *aead = aead_of(key, body->data + reader.offset);
+        sr_buf_consume(body, reader.offset + SR_SALT_BYTES);
+        body->size -= SR_AEAD_TAG_BYTES;
+        status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, body->data, body->size,
+                                 body->data, err);
+        sr_aead_free(aead);
+    }
+    sr_secret_wipe(key, sizeof(key));
+    if (status != SR_CORRUPT) {
+        return status;
+    }
+    sr_buf_close(body);
+    outcome->error = SR_API_RESULT_NOT_STORED;
+    return SR_OK;
+}

@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Compares behave as in etcd. A compare of an interval holds if it holds for every live key in it.
+ * If there is no live key, it compares with 0; a compare by value then never holds. An unknown
+ * target compares 0 with 0. An unknown result always holds.
+ */
+#include "storage/state/kv/compare.h"
+
+#include "storage/mvcc/erasure/subject_value.h"
+#include "storage/state/kv/range.h"
+
+static int order_of(int64_t a, int64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+/* The number in the request. 0 when the request has one for another target. */
+static int64_t expected_number(const Etcdserverpb__Compare *compare)
+{
+    switch (compare->target) {
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION:
+        return compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION
+                   ? compare->version
+                   : 0;
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE:
+        return compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION
+                   ? compare->create_revision
+                   : 0;
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD:
+        return compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION
+                   ? compare->mod_revision
+                   : 0;
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE:
+        return compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_LEASE
+                   ? compare->lease
+                   : 0;
+    default:
+        return 0;
+    }
+}
+
+static int64_t actual_number(const Etcdserverpb__Compare *compare, const struct sr_version *version)
+{
+    switch (compare->target) {
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION:
+        return version->version;
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE:
+        return version->create_revision;
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD:
+        return version->mod_revision;
+    case ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE:
+        return version->lease;
+    default:
+        return 0;
+    }
+}
+
+static bool result_holds(const Etcdserverpb__Compare *compare, int order)
+{
+    switch (compare->result) {
+    case ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL:
+        return order == 0;
+    case ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER:
+        return order > 0;
+    case ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS:
+        return order < 0;
+    case ETCDSERVERPB__COMPARE__COMPARE_RESULT__NOT_EQUAL:
+        return order != 0;
+    default:
+        return true;
+    }
+}
+
+static bool is_by_value(const Etcdserverpb__Compare *compare)
+{
+    return compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+}
+
+static int holds_for(const Etcdserverpb__Compare *compare, struct sr_view *view,
+                     struct sr_bytes key, const struct sr_version *version, bool *ret_holds,
+                     struct sr_err *err)
+{
+    if (!is_by_value(compare)) {
+        *ret_holds = result_holds(
+            compare, order_of(actual_number(compare, version), expected_number(compare)));
+        return SR_OK;
+    }
+    struct sr_bytes expected = {NULL, 0};
+    if (compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE) {
+        expected = sr_bytes_from(compare->value);
+    }
+    struct sr_buf value = {0};
+    int status = sr_view_plain_value(view, key, version, &value, err);
+    if (status == SR_OK) {
+        *ret_holds = result_holds(
+            compare, sr_bytes_compare((struct sr_bytes){value.data, value.size}, expected));
+    } else if (status == SR_NOT_FOUND) {
+        *ret_holds = false; /* erased: as if there were no key */
+        status = SR_OK;
+    }
+    sr_buf_close(&value);
+    return status;
+}
+
+static bool holds_for_nothing(const Etcdserverpb__Compare *compare)
+{
+    return !is_by_value(compare) && result_holds(compare, order_of(0, expected_number(compare)));
+}
+
+/* Continue after the last name that was looked at, if there is one. */
+static int holds_in_interval(const Etcdserverpb__Compare *compare,
+                             const struct sr_interval *interval, struct sr_compares *at,
+                             struct sr_view *view, int64_t revision, struct sr_work *work,
+                             bool *ret_holds, struct sr_err *err)
+{
+    struct sr_bytes after = {at->last.data, at->last.size};
+    struct sr_scan *scan = NULL;
+    bool holds = true;
+    int status = sr_scan_open(view, interval, revision, after.size > 0 ? &after : NULL, &scan, err);
+    while (status == SR_OK && holds) {
+        struct sr_bytes key;
+        struct sr_version version;
+        status = sr_scan_step(scan, work, &key, &version, err);
+        if (status == SR_OK) {
+            at->any = true;
+            if (is_by_value(compare)) {
+                sr_work_spend_value(work, &version);
+            }
+            status = holds_for(compare, view, key, &version, &holds, err);
+        }
+    }
+    if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
+        struct sr_bytes position = sr_scan_position(scan);
+        sr_buf_clear(&at->last);
+        sr_buf_append(&at->last, position.data, position.size);
+    }
+    sr_scan_close(scan);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return status;
+    }
+    *ret_holds = at->any ? holds : holds_for_nothing(compare);
+    return SR_OK;
+}
+
+static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compares *at,
+                         struct sr_view *view, int64_t revision, struct sr_work *work,
+                         bool *ret_holds, struct sr_err *err)
+{
+    struct sr_interval interval = {.begin = sr_bytes_from(compare->key),
+                                   .end = sr_bytes_from(compare->range_end)};
+    if (interval.end.size > 0 && !sr_interval_is_empty(&interval)) {
+        return holds_in_interval(compare, &interval, at, view, revision, work, ret_holds, err);
+    }
+    if (work->left == 0) {
+        return SR_AGAIN;
+    }
+    struct sr_version version = {0};
+    int status = SR_NOT_FOUND;
+    if (interval.end.size == 0) {
+        status = sr_range_get(view, interval.begin, revision, &version, err);
+    }
+    if (status == SR_NOT_FOUND) {
+        *ret_holds = holds_for_nothing(compare);
+        return SR_OK;
+    }
+    sr_work_spend(work, 1);
+    if (is_by_value(compare)) {
+        sr_work_spend_value(work, &version);
+    }
+    return status == SR_OK ? holds_for(compare, view, interval.begin, &version, ret_holds, err)
+                           : status;
+}
+
+int sr_compares_step(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn,
+                     struct sr_view *view, int64_t revision, struct sr_work *work, bool *ret_hold,
+                     struct sr_err *err)
+{
+    bool hold = true;
+    while (at->done < txn->n_compare && hold) {
+        int status = compare_holds(txn->compare[at->done], at, view, revision, work, &hold, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        at->done++;
+        at->any = false;
+        sr_buf_clear(&at->last);
+    }
+    *ret_hold = hold;
+    return SR_OK;
+}
+
+void sr_compares_close(struct sr_compares *at)
+{
+    sr_buf_close(&at->last);
+    *at = (struct sr_compares){0};
+}

@@ -1,0 +1,396 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Answers a Range as etcd does. The scan can be cut into slices:
+ *
+ *   candidates ──count──► filters ──► sort ──► limit ──► pack
+ *
+ * The count is that of all candidates, whatever follows. In key order, keys are packed while they
+ * are scanned. For any other order, the candidates are collected and sorted first (range_sort.c).
+ * Then values are read only for those that are left.
+ *
+ *   SCAN ──key order──────────────────────► DONE
+ *     └────any other order────► FILL ───────►┘
+ *
+ * If compaction removes the revision of a range that asked for the latest one, the range starts
+ * again at a newer revision. Nothing has been sent yet, so the client cannot tell.
+ *
+ * The answer can also be taken in chunks while the scan goes on. A chunk is complete when the next
+ * key does not fit: so the last one, which comes with the count, is not empty unless all is.
+ */
+#include "storage/state/kv/range.h"
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/limits.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
+#include "storage/state/kv/range_sort.h"
+#include "storage/state/kv/response.h"
+
+#define RESTARTS_MAX 3
+/* As in etcd, the first chunk is small, so that it comes soon. Each further one may have twice as
+ * many keys. */
+#define FIRST_CHUNK_KEYS 10
+
+enum { RESPONSE_KVS = 2, RESPONSE_MORE = 3, RESPONSE_COUNT = 4 };
+
+enum phase { PHASE_START, PHASE_SCAN, PHASE_FILL, PHASE_DONE };
+
+struct sr_range {
+    const Etcdserverpb__RangeRequest *request;
+    struct sr_interval interval;
+    bool fixed; /* inside a transaction: the revision was given, and checked */
+    enum phase phase;
+    unsigned restarts;
+    bool must_restart;     /* by an erasure: it starts again, as after a compaction */
+    uint32_t hidden_epoch; /* when it started */
+    int64_t revision;      /* to read at */
+    int64_t header_revision;
+    int64_t count;                  /* candidates */
+    int64_t matched;                /* those that pass the filters */
+    struct sr_buf last;             /* the last key scanned: the next slice starts after it */
+    struct sr_range_sorter *sorter; /* NULL: key order */
+    struct sr_buf own;
+    struct sr_buf *body; /* packed so far: `own`, or a transaction's */
+    size_t begin;        /* where this range begins in it */
+    size_t bytes_max;    /* how large body may become */
+    /* Of a range that is taken in chunks. */
+    size_t chunk_keys_max; /* 0: it is not */
+    size_t chunk_keys;     /* in body */
+    struct sr_buf chunk;   /* complete, and not taken yet; empty: there is none */
+};
+
+struct sr_range *sr_range_new(const Etcdserverpb__RangeRequest *request)
+{
+    struct sr_range *range = sr_zalloc(sizeof(*range));
+    range->request = request;
+    range->body = &range->own;
+    range->bytes_max = SR_RESPONSE_BYTES_MAX;
+    range->interval.begin = sr_bytes_from(request->key);
+    range->interval.end = sr_bytes_from(request->range_end);
+    return range;
+}
+
+struct sr_range *sr_range_new_chunked(const Etcdserverpb__RangeRequest *request)
+{
+    struct sr_range *range = sr_range_new(request);
+    range->chunk_keys_max = FIRST_CHUNK_KEYS;
+    return range;
+}
+
+struct sr_bytes sr_range_chunk(const struct sr_range *range)
+{
+    return (struct sr_bytes){range->chunk.data, range->chunk.size};
+}
+
+void sr_range_chunk_taken(struct sr_range *range)
+{
+    sr_buf_clear(&range->chunk);
+}
+
+struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int64_t revision,
+                                 struct sr_buf *body, size_t bytes_max)
+{
+    struct sr_range *range = sr_range_new(request);
+    range->fixed = true;
+    range->revision = revision;
+    range->body = body;
+    range->begin = body->size;
+    range->bytes_max = bytes_max;
+    return range;
+}
+
+void sr_range_free(struct sr_range *range)
+{
+    if (range == NULL) {
+        return;
+    }
+    sr_range_sorter_free(range->sorter);
+    sr_buf_close(&range->last);
+    sr_buf_close(&range->own);
+    sr_buf_close(&range->chunk);
+    sr_free(range);
+}
+
+int sr_range_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                 struct sr_version *ret_version, struct sr_err *err)
+{
+    if (key.size == 0 || key.size > SR_KEY_BYTES_MAX) {
+        return SR_NOT_FOUND;
+    }
+    return sr_view_get(view, key, revision, ret_version, err);
+}
+
+static int reject_range(enum sr_api_error error, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    *ret_error = error;
+    return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
+}
+
+static bool passes_filters(const Etcdserverpb__RangeRequest *request,
+                           const struct sr_version *version)
+{
+    return (request->max_mod_revision == 0 || version->mod_revision <= request->max_mod_revision) &&
+           (request->min_mod_revision == 0 || version->mod_revision >= request->min_mod_revision) &&
+           (request->max_create_revision == 0 ||
+            version->create_revision <= request->max_create_revision) &&
+           (request->min_create_revision == 0 ||
+            version->create_revision >= request->min_create_revision);
+}
+
+/* Choose the revision, and report an error if it cannot be read. */
+static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
+                 struct sr_err *err)
+{
+    const Etcdserverpb__RangeRequest *request = range->request;
+    range->phase = PHASE_SCAN;
+    range->hidden_epoch = sr_view_hidden_epoch(view);
+    range->sorter = sr_range_sorter_new(request);
+    if (range->fixed) {
+        return SR_OK;
+    }
+    range->header_revision = sr_view_revision(view);
+    range->revision = request->revision > 0 ? request->revision : range->header_revision;
+    if (range->revision > range->header_revision) {
+        return reject_range(SR_API_FUTURE_REVISION, ret_error, err);
+    }
+    if (range->revision < sr_view_compact_revision(view)) {
+        return reject_range(SR_API_COMPACTED, ret_error, err);
+    }
+    return SR_OK;
+}
+
+static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
+                  struct sr_err *err)
+{
+    range->must_restart |= range->hidden_epoch != sr_view_hidden_epoch(view) &&
+                           range->request->revision <= 0 && range->restarts < RESTARTS_MAX;
+    if (range->fixed ||
+        (range->revision >= sr_view_compact_revision(view) && !range->must_restart)) {
+        return SR_OK;
+    }
+    if (range->request->revision > 0 || range->restarts == RESTARTS_MAX) {
+        return reject_range(SR_API_COMPACTED, ret_error, err);
+    }
+    range->restarts++;
+    range->must_restart = false;
+    range->count = range->matched = 0;
+    range->chunk_keys = 0;
+    sr_buf_clear(&range->last);
+    range->body->size = range->begin;
+    sr_range_sorter_free(range->sorter);
+    range->sorter = NULL;
+    return start(range, view, ret_error, err);
+}
+
+/* A key of @size bytes comes. If it does not fit into the chunk, that is complete. Then the slice
+ * ends with this key. */
+static void cut_chunk(struct sr_range *range, size_t size, struct sr_work *work)
+{
+    if (range->chunk_keys == range->chunk_keys_max ||
+        (range->chunk_keys > 0 && range->own.size + size > SR_RANGE_CHUNK_BYTES_MAX)) {
+        struct sr_buf empty = range->chunk;
+        range->chunk = range->own;
+        range->own = empty;
+        range->restarts = RESTARTS_MAX; /* the client gets what was read at this revision */
+        range->chunk_keys_max += range->chunk_keys_max < SIZE_MAX / 2 ? range->chunk_keys_max : 0;
+        range->chunk_keys = 0;
+        work->left = 0;
+    }
+    range->chunk_keys++;
+}
+
+static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_bytes key,
+                    const struct sr_version *version, struct sr_work *work,
+                    enum sr_api_error *ret_error, struct sr_err *err)
+{
+    bool with_value = !range->request->keys_only;
+    size_t size = sr_response_key_value_size(key, version, with_value);
+    if (range->chunk_keys_max > 0) {
+        cut_chunk(range, size, work);
+    }
+    if (range->body->size > range->bytes_max || size > range->bytes_max - range->body->size) {
+        return reject_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
+    }
+    if (with_value) {
+        sr_work_spend_value(work, version);
+    }
+    return sr_response_key_value(range->body, SR_RESPONSE_BYTES(RESPONSE_KVS), view, key, version,
+                                 with_value, err);
+}
+
+/* One candidate. */
+static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr_bytes key,
+                         const struct sr_version *version, struct sr_work *work,
+                         enum sr_api_error *ret_error, struct sr_err *err)
+{
+    const Etcdserverpb__RangeRequest *request = range->request;
+    int found = sr_view_check_erased(view, key, version, range->revision, work, err);
+    if (found == SR_NOT_FOUND && !range->fixed && request->revision <= 0 &&
+        range->restarts < RESTARTS_MAX) {
+        range->must_restart = true;
+        return SR_AGAIN;
+    }
+    if (found != SR_OK) {
+        return found == SR_NOT_FOUND ? SR_OK : found;
+    }
+    range->count++;
+    if (request->count_only || !passes_filters(request, version)) {
+        return SR_OK;
+    }
+    range->matched++;
+    if (range->sorter != NULL) {
+        if (request->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE) {
+            sr_work_spend_value(work, version);
+        }
+        int status = sr_range_sorter_add(range->sorter, view, key, version, err);
+        return status == SR_LIMIT ? reject_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err)
+                                  : status;
+    }
+    if (request->limit > 0 && range->matched > request->limit) {
+        return SR_OK;
+    }
+    return pack_one(range, view, key, version, work, ret_error, err);
+}
+
+bool sr_interval_is_empty(const struct sr_interval *interval)
+{
+    sr_check(interval->end.size > 0);
+    bool open_ended = interval->end.size == 1 && interval->end.data[0] == 0;
+    return !open_ended && sr_bytes_compare(interval->end, interval->begin) <= 0;
+}
+
+static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+                      enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_bytes after = {range->last.data, range->last.size};
+    struct sr_scan *scan = NULL;
+    int status = sr_scan_open(view, &range->interval, range->revision,
+                              after.size > 0 ? &after : NULL, &scan, err);
+    while (status == SR_OK) {
+        struct sr_bytes key;
+        struct sr_version version;
+        status = sr_scan_step(scan, work, &key, &version, err);
+        if (status == SR_OK) {
+            status = add_candidate(range, view, key, &version, work, ret_error, err);
+        }
+    }
+    if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
+        struct sr_bytes position = sr_scan_position(scan);
+        sr_buf_clear(&range->last);
+        sr_buf_append(&range->last, position.data, position.size);
+    }
+    sr_scan_close(scan);
+    if (status == SR_NOT_FOUND) {
+        range->phase = range->sorter != NULL ? PHASE_FILL : PHASE_DONE;
+        return SR_OK;
+    }
+    return status;
+}
+
+static int scan(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+                enum sr_api_error *ret_error, struct sr_err *err)
+{
+    if (range->interval.end.size > 0 && !sr_interval_is_empty(&range->interval)) {
+        return scan_batch(range, view, work, ret_error, err);
+    }
+    struct sr_version version;
+    int status = SR_NOT_FOUND;
+    sr_work_spend(work, 1);
+    if (range->interval.end.size == 0) {
+        status = sr_range_get(view, range->interval.begin, range->revision, &version, err);
+    }
+    if (status == SR_OK) {
+        status = add_candidate(range, view, range->interval.begin, &version, work, ret_error, err);
+    }
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return status;
+    }
+    range->phase = range->sorter != NULL ? PHASE_FILL : PHASE_DONE;
+    return SR_OK;
+}
+
+static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+                enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_bytes key;
+    while (work->left > 0) {
+        if (!sr_range_sorter_next(range->sorter, &key)) {
+            range->phase = PHASE_DONE;
+            return SR_OK;
+        }
+        sr_work_spend(work, 1);
+        if (sr_view_hides(view, key) != NULL) {
+            continue; /* since the scan */
+        }
+        struct sr_version version;
+        /* The scan may have used another view, so look the version up again. */
+        int status = sr_view_get(view, key, range->revision, &version, err);
+        if (status == SR_NOT_FOUND) {
+            return sr_err_set(err, SR_CORRUPT, "range: a key that was scanned is not found");
+        }
+        if (status == SR_OK) {
+            status = pack_one(range, view, key, &version, work, ret_error, err);
+        }
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    return SR_AGAIN;
+}
+
+static void finish_range(struct sr_range *range)
+{
+    const Etcdserverpb__RangeRequest *request = range->request;
+    bool more = !request->count_only && request->limit > 0 && range->matched > request->limit;
+    sr_response_number(range->body, SR_RESPONSE_NUMBER(RESPONSE_MORE), more);
+    sr_response_number(range->body, SR_RESPONSE_NUMBER(RESPONSE_COUNT), range->count);
+}
+
+int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+                      enum sr_api_error *ret_error, struct sr_err *err)
+{
+    sr_check(work->left > 0 && range->phase != PHASE_DONE && range->chunk.size == 0);
+    int status = range->phase == PHASE_START ? start(range, view, ret_error, err)
+                                             : resume(range, view, ret_error, err);
+    if (status == SR_OK && range->phase == PHASE_SCAN) {
+        status = scan(range, view, work, ret_error, err);
+    }
+    if (status == SR_OK && range->phase == PHASE_FILL) {
+        status = fill(range, view, work, ret_error, err);
+    }
+    if (status == SR_OK) {
+        finish_range(range);
+    }
+    return status;
+}
+
+int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,
+                  enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_work work = {.left = work_max, .compacted = -1};
+    return sr_range_continue(range, view, &work, ret_error, err);
+}
+
+void sr_range_pack(struct sr_range *range, struct sr_buf *body)
+{
+    sr_check(range->phase == PHASE_DONE && range->body == &range->own);
+    if (body->size > 0) {
+        sr_buf_append(body, range->own.data, range->own.size);
+        return;
+    }
+    sr_buf_close(body);
+    *body = range->own;
+    range->own = (struct sr_buf){0};
+}
+
+size_t sr_range_held_bytes(const struct sr_range *range)
+{
+    size_t sorted = range->sorter == NULL ? 0 : sr_range_sorter_held_bytes(range->sorter);
+    return range->own.size + sorted;
+}
+
+int64_t sr_range_header_revision(const struct sr_range *range)
+{
+    return range->header_revision;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Ranges inside a transaction. Ranges on their own are in storage/mvcc/view.h.
+ */
+#ifndef SR_STORAGE_STATE_KV_RANGE_H
+#define SR_STORAGE_STATE_KV_RANGE_H
+
+#include "storage/mvcc/mvcc.h"
+
+/* As sr_range_new, but at @revision, which the caller has checked; INT64_MAX: the newest. The
+ * packed response is appended to @body, which may grow to @bytes_max. Nobody else may change @body
+ * meanwhile. Do not call sr_range_pack for this range. */
+struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int64_t revision,
+                                 struct sr_buf *body, size_t bytes_max);
+/* As sr_range_step, but @work may be shared with other ranges. */
+int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+                      enum sr_api_error *ret_error, struct sr_err *err);
+
+/* Read a single key. SR_NOT_FOUND also for an empty key or one that is too long to be stored. */
+int sr_range_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                 struct sr_version *ret_version, struct sr_err *err);
+
+/* Whether no key can lie in @interval, which must have an end. */
+bool sr_interval_is_empty(const struct sr_interval *interval);
+
+static inline struct sr_bytes sr_bytes_from(ProtobufCBinaryData data)
+{
+    return (struct sr_bytes){data.data, data.len};
+}
+
+#endif

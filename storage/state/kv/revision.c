@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Puts and deletes: each adds a version to the memtable, an event to the state hash, and what
+ * etcd's response contains to the answer.
+ */
+#include "storage/state/kv/revision.h"
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/limits.h"
+#include "storage/audit/key_list.h"
+#include "storage/state/erasure/subject_command.h"
+#include "storage/state/kv/response.h"
+
+/* A delete collects this many keys before it writes their tombstones. It must not write while its
+ * scan is open, or the result would depend on what the scan sees. */
+#define DELETE_BATCH_KEYS 256
+
+enum { PUT_RESPONSE_PREV_KV = 2, DELETE_RESPONSE_DELETED = 2, DELETE_RESPONSE_PREV_KVS = 3 };
+
+void sr_reply_discard(struct sr_reply *reply)
+{
+    reply->too_large = true;
+    sr_buf_close(&reply->buf);
+}
+
+bool sr_reply_fits(struct sr_reply *reply)
+{
+    if (sr_reply_is_open(reply) && reply->buf.size > reply->limit) {
+        sr_reply_discard(reply);
+    }
+    return sr_reply_is_open(reply);
+}
+
+struct sr_change sr_change_begin(struct sr_store *store, struct sr_statehash *hash)
+{
+    return (struct sr_change){.store = store,
+                              .hash = hash,
+                              .view = sr_writer_view(store),
+                              .base_revision = store->apply.revision,
+                              .read_revision = INT64_MAX,
+                              .compact_revision = store->apply.compact_revision};
+}
+
+int sr_change_end(struct sr_change *change, struct sr_err *err)
+{
+    if (change->events == 0) {
+        return SR_OK;
+    }
+    sr_check(change->store->apply.revision ==
+             change->base_revision); /* no other change meanwhile */
+    change->store->apply.revision = sr_change_revision(change);
+    return sr_statehash_end(change->hash, change->store->apply.hash, err);
+}
+
+/* @lease_before: that of the version which this one replaces. */
+static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
+                      struct sr_version version, int64_t lease_before)
+{
+    sr_check(change->store != NULL && change->events < UINT32_MAX);
+    version.mod_revision = change->base_revision + 1;
+    version.sub = change->events;
+    version.value_size = (uint32_t)value.size;
+    if (change->events == 0) {
+        sr_statehash_begin(change->hash, change->store->apply.hash, version.mod_revision);
+    }
+    if (version.create_revision == 0 && !version.tombstone) {
+        version.create_revision = version.mod_revision;
+    }
+    sr_writer_add(change->store, key, value, &version);
+    sr_writer_detach(change->store, lease_before);
+    sr_statehash_event(change->hash, key, value, &version);
+    change->events++;
+}
+
+/* Write the previous key-value pair as field @tag of the response. */
+static int reply_previous(struct sr_change *change, uint8_t tag, struct sr_bytes key,
+                          const struct sr_version *version, struct sr_reply *reply,
+                          struct sr_err *err)
+{
+    if (!sr_reply_is_open(reply)) {
+        return SR_OK;
+    }
+    if (sr_response_key_value_size(key, version, true) + reply->buf.size > reply->limit) {
+        sr_reply_discard(reply);
+        return SR_OK;
+    }
+    return sr_response_key_value(&reply->buf, tag, change->view, key, version, true, err);
+}
+
+int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
+                  struct sr_reply *reply, struct sr_err *err)
+{
+    struct sr_bytes key = sr_bytes_from(request->key);
+    struct sr_bytes value = sr_bytes_from(request->value);
+    struct sr_buf kept = {0};
+    struct sr_version old = {0};
+    int status = sr_range_get(change->view, key, INT64_MAX, &old, err);
+    bool exists = status == SR_OK;
+    if (status == SR_NOT_FOUND) {
+        old = (struct sr_version){0};
+        status = SR_OK;
+    }
+    if (status == SR_OK && exists && request->prev_kv) {
+        status =
+            reply_previous(change, SR_RESPONSE_BYTES(PUT_RESPONSE_PREV_KV), key, &old, reply, err);
+    }
+    if (status == SR_OK && exists && request->ignore_value) {
+        status = sr_view_value(change->view, key, &old, &kept, err);
+        value = (struct sr_bytes){kept.data, kept.size};
+    }
+    if (status == SR_OK) {
+        bool encrypted =
+            request->ignore_value ? old.encrypted : sr_subject_register_put(change, key, value);
+        add_event(change, key, value,
+                  (struct sr_version){.create_revision = old.create_revision,
+                                      .encrypted = encrypted,
+                                      .version = old.version + 1,
+                                      .lease = request->ignore_lease ? old.lease : request->lease},
+                  old.lease);
+        sr_count(&change->store->metrics.puts, 1);
+    }
+    sr_buf_close(&kept);
+    return status;
+}
+
+/* Keys found by a delete, packed one after the other. */
+struct batch {
+    struct sr_buf keys;
+    size_t count;
+    struct {
+        size_t offset;
+        size_t size;
+        struct sr_version version;
+    } items[DELETE_BATCH_KEYS];
+};
+
+static struct sr_bytes batch_key(const struct batch *batch, size_t index)
+{
+    return (struct sr_bytes){batch->keys.data + batch->items[index].offset,
+                             batch->items[index].size};
+}
+
+static void batch_add(struct batch *batch, struct sr_bytes key, const struct sr_version *version)
+{
+    batch->items[batch->count].offset = batch->keys.size;
+    batch->items[batch->count].size = key.size;
+    batch->items[batch->count].version = *version;
+    sr_buf_append(&batch->keys, key.data, key.size);
+    batch->count++;
+}
+
+/* Collect the next live keys of the interval. If there are fewer than DELETE_BATCH_KEYS, these were
+ * the last. */
+static int batch_collect(struct batch *batch, struct sr_change *change,
+                         const struct sr_interval *interval, struct sr_err *err)
+{
+    bool resumes = batch->count > 0;
+    struct sr_bytes after = resumes ? batch_key(batch, batch->count - 1) : (struct sr_bytes){0};
+    struct sr_scan *scan = NULL;
+    int status =
+        sr_scan_open(change->view, interval, INT64_MAX, resumes ? &after : NULL, &scan, err);
+    batch->count = 0;
+    sr_buf_clear(&batch->keys);
+    while (status == SR_OK && batch->count < DELETE_BATCH_KEYS) {
+        struct sr_bytes key;
+        struct sr_version version;
+        status = sr_scan_next(scan, &key, &version, err);
+        if (status == SR_OK) {
+            batch_add(batch, key, &version);
+        }
+    }
+    sr_scan_close(scan);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+static void add_tombstone(struct sr_change *change, struct sr_bytes key, int64_t lease)
+{
+    add_event(change, key, (struct sr_bytes){NULL, 0}, (struct sr_version){.tombstone = true},
+              lease);
+    sr_count(&change->store->metrics.deletes, 1);
+}
+
+static int delete_one(struct sr_change *change, struct sr_bytes key,
+                      const struct sr_version *version, bool prev_kv, struct sr_reply *reply,
+                      struct sr_err *err)
+{
+    int status = prev_kv ? reply_previous(change, SR_RESPONSE_BYTES(DELETE_RESPONSE_PREV_KVS), key,
+                                          version, reply, err)
+                         : SR_OK;
+    if (status == SR_OK) {
+        add_tombstone(change, key, version->lease);
+    }
+    return status;
+}
+
+void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
+                           int64_t lease)
+{
+    for (size_t i = 0; i < count; i++) {
+        sr_check(i == 0 || sr_bytes_compare(keys[i - 1], keys[i]) < 0);
+        add_tombstone(change, keys[i], lease);
+        if (change->touched != NULL) {
+            sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys[i], (struct sr_bytes){0});
+        }
+    }
+}
+
+static int delete_interval(struct sr_change *change, const struct sr_interval *interval,
+                           bool prev_kv, struct sr_reply *reply, struct sr_err *err)
+{
+    struct batch *batch = sr_zalloc(sizeof(*batch));
+    int status = SR_OK;
+    do {
+        status = batch_collect(batch, change, interval, err);
+        for (size_t i = 0; status == SR_OK && i < batch->count; i++) {
+            status = delete_one(change, batch_key(batch, i), &batch->items[i].version, prev_kv,
+                                reply, err);
+        }
+    } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
+    sr_buf_close(&batch->keys);
+    sr_free(batch);
+    return status;
+}
+
+int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interval,
+                      struct sr_err *err)
+{
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    struct sr_reply unwanted = {0};
+    struct batch *batch = sr_zalloc(sizeof(*batch));
+    int status = SR_OK;
+    request.ignore_value = request.ignore_lease = true;
+    do {
+        status = batch_collect(batch, change, interval, err);
+        for (size_t i = 0; status == SR_OK && i < batch->count; i++) {
+            request.key = (ProtobufCBinaryData){batch->items[i].size,
+                                                batch->keys.data + batch->items[i].offset};
+            status = sr_change_put(change, &request, &unwanted, err);
+        }
+    } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
+    sr_buf_close(&batch->keys);
+    sr_free(batch);
+    return status;
+}
+
+int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
+               struct sr_err *err)
+{
+    store->apply.compact_revision = revision;
+    sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
+    sr_statehash_compaction(hash, revision);
+    return sr_statehash_end(hash, store->apply.hash, err);
+}
+
+int sr_change_delete_range(struct sr_change *change,
+                           const Etcdserverpb__DeleteRangeRequest *request, struct sr_reply *reply,
+                           struct sr_err *err)
+{
+    struct sr_interval interval = {.begin = sr_bytes_from(request->key),
+                                   .end = sr_bytes_from(request->range_end)};
+    uint32_t before = change->events;
+    int status = SR_OK;
+    if (interval.end.size == 0) {
+        struct sr_version version;
+        status = sr_range_get(change->view, interval.begin, INT64_MAX, &version, err);
+        if (status == SR_OK) {
+            status = delete_one(change, interval.begin, &version, request->prev_kv, reply, err);
+        }
+        status = status == SR_NOT_FOUND ? SR_OK : status;
+    } else if (!sr_interval_is_empty(&interval)) {
+        status = delete_interval(change, &interval, request->prev_kv, reply, err);
+    }
+    if (status == SR_OK && sr_reply_is_open(reply)) {
+        sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(DELETE_RESPONSE_DELETED),
+                           change->events - before);
+    }
+    return status;
+}

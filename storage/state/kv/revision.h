@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes one revision: the puts and deletes of one command, their link in the state hash, and the
+ * answer. A command without puts and deletes makes no revision.
+ */
+#ifndef SR_STORAGE_STATE_KV_REVISION_H
+#define SR_STORAGE_STATE_KV_REVISION_H
+
+#include "storage/mvcc/state_hash.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/kv/range.h"
+
+/* An answer that is being written. If it grows beyond its limit, it is given up. The change still
+ * takes effect, because not all nodes write answers. */
+struct sr_reply {
+    struct sr_buf buf;
+    size_t limit;
+    bool wanted;
+    bool too_large;
+};
+
+static inline bool sr_reply_is_open(const struct sr_reply *reply)
+{
+    return reply->wanted && !reply->too_large;
+}
+
+/* Give the answer up if it is too large. Returns whether it can still be written. Ask before each
+ * sr_response_end, which cannot write larger lengths. */
+bool sr_reply_fits(struct sr_reply *reply);
+void sr_reply_discard(struct sr_reply *reply);
+
+struct sr_subject_patterns;
+
+struct sr_change {
+    struct sr_store *store; /* NULL: only reads */
+    struct sr_statehash *hash;
+    struct sr_view *view;
+    struct sr_buf *touched; /* for the audit: keys that the request does not tell; or NULL */
+    int64_t base_revision;  /* before it */
+    int64_t read_revision;  /* of a Range without one */
+    int64_t compact_revision;
+    uint32_t events;                            /* puts and deletes so far */
+    const struct sr_subject_patterns *patterns; /* values below them are sealed; NULL: none is */
+    bool subjects_known;                        /* all of those subjects have rows */
+};
+
+/* Apply thread: start a change that follows the state in store->apply. */
+struct sr_change sr_change_begin(struct sr_store *store, struct sr_statehash *hash);
+/* Write the new revision and state hash, if there are any, to store->apply. SR_CRYPTO. */
+int sr_change_end(struct sr_change *change, struct sr_err *err);
+
+/* The revision so far. It is one higher than before as soon as there are events. */
+static inline int64_t sr_change_revision(const struct sr_change *change)
+{
+    return change->base_revision + (change->events > 0);
+}
+
+/* Execute a request that has been validated, so that only a failure of the store can stop it. The
+ * fields of the response, except its header, go to @reply. */
+int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
+                  struct sr_reply *reply, struct sr_err *err);
+int sr_change_delete_range(struct sr_change *change,
+                           const Etcdserverpb__DeleteRangeRequest *request, struct sr_reply *reply,
+                           struct sr_err *err);
+
+/* Put each live key of @interval again, with its value and its lease. */
+int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interval,
+                      struct sr_err *err);
+
+/* Between two changes: compact the history up to @revision, which is not compacted yet. SR_CRYPTO.
+ */
+int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
+               struct sr_err *err);
+
+/* Delete @keys, which exist, are in ascending order, and are under @lease. */
+void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
+                           int64_t lease);
+
+#endif

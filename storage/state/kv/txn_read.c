@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Transactions on the event loops that serve clients, worked through in slices:
+ *
+ *   sr_txn_read     compares ──path──► check ranges ──► one range after the other ──► done
+ *   sr_txn_cost   compares ──path──► count what the operations look at ──► count memory ──► done
+ *
+ * A read uses one revision, although each slice may have another view. If compaction removes that
+ * revision, the read starts again at a newer one. Nothing has been sent yet, so the client cannot
+ * tell.
+ */
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/budgets.h"
+#include "proto/limits.h"
+#include "proto/validate.h"
+#include "storage/state/kv/response.h"
+#include "storage/state/kv/txn_path.h"
+
+#define RESTARTS_MAX 3
+
+enum { TXN_SUCCEEDED = 2, TXN_RESPONSES = 3 };
+enum { OP_RANGE = 1, RANGE_HEADER = 1, HEADER_REVISION = 3 };
+
+struct sr_txn_read {
+    const Etcdserverpb__TxnRequest *request;
+    int64_t revision; /* 0: not begun */
+    int64_t oldest;   /* the oldest revision that it reads */
+    unsigned restarts;
+    struct sr_txn_path path;
+    struct sr_txn_branch branch; /* once `decided` */
+    bool decided;
+    size_t done;            /* ranges of the branch */
+    struct sr_range *range; /* the one going on */
+    size_t response;        /* where the range's two messages begin (sr_response_begin) */
+    size_t operation;
+    struct sr_buf body;
+};
+
+static int reject_read(enum sr_api_error error, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    *ret_error = error;
+    return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
+}
+
+struct sr_txn_read *sr_txn_read_new(const Etcdserverpb__TxnRequest *request)
+{
+    sr_check(sr_txn_is_read_only(request));
+    struct sr_txn_read *read = sr_zalloc(sizeof(*read));
+    read->request = request;
+    return read;
+}
+
+static void reset(struct sr_txn_read *read)
+{
+    sr_range_free(read->range);
+    read->range = NULL;
+    sr_txn_path_close(&read->path);
+    sr_buf_close(&read->body);
+    read->decided = false;
+    read->done = 0;
+    read->revision = 0;
+}
+
+void sr_txn_read_free(struct sr_txn_read *read)
+{
+    if (read != NULL) {
+        reset(read);
+        sr_free(read);
+    }
+}
+
+/* Start, or check that compaction has not removed what is read. */
+static int start_or_restart(struct sr_txn_read *read, struct sr_view *view,
+                            enum sr_api_error *ret_error, struct sr_err *err)
+{
+    if (read->revision != 0 && read->oldest < sr_view_compact_revision(view)) {
+        if (read->restarts == RESTARTS_MAX) {
+            return reject_read(SR_API_COMPACTED, ret_error, err);
+        }
+        read->restarts++;
+        reset(read);
+    }
+    if (read->revision == 0) {
+        read->revision = sr_view_revision(view);
+        read->oldest = read->revision;
+    }
+    return SR_OK;
+}
+
+/* Choose the branch, and check that the revisions of its ranges can be read. */
+static int decide(struct sr_txn_read *read, struct sr_view *view, struct sr_work *work,
+                  enum sr_api_error *ret_error, struct sr_err *err)
+{
+    int status = sr_txn_path_decide(&read->path, read->request, view, read->revision, work, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    read->path.offset = 0;
+    bool succeeded = sr_txn_path_next(&read->path);
+    read->branch = sr_txn_branch_of(read->request, succeeded);
+    for (size_t i = 0; i < read->branch.count; i++) {
+        int64_t revision = read->branch.ops[i]->request_range->revision;
+        if (revision > read->revision) {
+            return reject_read(SR_API_FUTURE_REVISION, ret_error, err);
+        }
+        if (revision != 0 && revision < sr_view_compact_revision(view)) {
+            return reject_read(SR_API_COMPACTED, ret_error, err);
+        }
+        if (revision > 0 && revision < read->oldest) {
+            read->oldest = revision;
+        }
+    }
+    sr_response_number(&read->body, SR_RESPONSE_NUMBER(TXN_SUCCEEDED), succeeded);
+    read->decided = true;
+    return SR_OK;
+}
+
+static void begin_range(struct sr_txn_read *read)
+{
+    const Etcdserverpb__RangeRequest *request = read->branch.ops[read->done]->request_range;
+    int64_t revision = request->revision > 0 ? request->revision : read->revision;
+    read->response = sr_response_begin(&read->body, SR_RESPONSE_BYTES(TXN_RESPONSES));
+    read->operation = sr_response_begin(&read->body, SR_RESPONSE_BYTES(OP_RANGE));
+    size_t header = sr_response_begin(&read->body, SR_RESPONSE_BYTES(RANGE_HEADER));
+    sr_response_number(&read->body, SR_RESPONSE_NUMBER(HEADER_REVISION), read->revision);
+    sr_response_end(&read->body, header);
+    read->range = sr_range_new_at(request, revision, &read->body, SR_RESPONSE_BYTES_MAX);
+}
+
+static int read_ranges(struct sr_txn_read *read, struct sr_view *view, struct sr_work *work,
+                       enum sr_api_error *ret_error, struct sr_err *err)
+{
+    while (read->done < read->branch.count) {
+        if (work->left == 0) {
+            return SR_AGAIN;
+        }
+        if (read->range == NULL) {
+            begin_range(read);
+        }
+        int status = sr_range_continue(read->range, view, work, ret_error, err);
+        if (status == SR_OK && read->body.size > SR_RESPONSE_BYTES_MAX) {
+            status = reject_read(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
+        }
+        if (status != SR_OK) {
+            return status;
+        }
+        sr_range_free(read->range);
+        read->range = NULL;
+        sr_response_end(&read->body, read->operation);
+        sr_response_end(&read->body, read->response);
+        read->done++;
+    }
+    return SR_OK;
+}
+
+int sr_txn_read_step(struct sr_txn_read *read, struct sr_view *view, size_t work_max,
+                     enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_work work = {.left = work_max, .compacted = -1};
+    int status = start_or_restart(read, view, ret_error, err);
+    if (status == SR_OK && !read->decided) {
+        status = decide(read, view, &work, ret_error, err);
+    }
+    return status == SR_OK ? read_ranges(read, view, &work, ret_error, err) : status;
+}
+
+void sr_txn_read_pack(struct sr_txn_read *read, struct sr_buf *body)
+{
+    sr_check(read->decided && read->done == read->branch.count);
+    if (body->size > 0) {
+        sr_buf_append(body, read->body.data, read->body.size);
+        return;
+    }
+    sr_buf_close(body);
+    *body = read->body;
+    read->body = (struct sr_buf){0};
+}
+
+int64_t sr_txn_read_header_revision(const struct sr_txn_read *read)
+{
+    return read->revision;
+}
+
+size_t sr_txn_read_held_bytes(const struct sr_txn_read *read)
+{
+    return read->body.size + (read->range == NULL ? 0 : sr_range_held_bytes(read->range));
+}
+
+/* ---- Weighing ---- */
+
+struct sr_txn_cost {
+    const Etcdserverpb__TxnRequest *request;
+    struct sr_txn_path path;
+    bool decided;
+    bool counts_deleted;
+    size_t left;
+};
+
+struct sr_txn_cost *sr_txn_cost_new(const Etcdserverpb__TxnRequest *request)
+{
+    struct sr_txn_cost *cost = sr_zalloc(sizeof(*cost));
+    cost->request = request;
+    cost->counts_deleted = sr_txn_counts_deleted(request);
+    cost->left = SR_TXN_COST_MAX;
+    return cost;
+}
+
+void sr_txn_cost_free(struct sr_txn_cost *cost)
+{
+    if (cost != NULL) {
+        sr_txn_path_close(&cost->path);
+        sr_free(cost);
+    }
+}
+
+/* On a node with little memory, begin a second pass. Apply holds all keys of a delete in memory, on
+ * every member and again after a restart, so a delete that does not fit must not reach the log. */
+static bool begin_memory_pass(struct sr_txn_cost *cost)
+{
+    size_t keys_max = sr_budget(SR_BUDGET_WRITE_KEYS);
+    if (cost->path.for_memory || keys_max == SIZE_MAX) {
+        return false;
+    }
+    cost->path.for_memory = true;
+    cost->path.estimated = 0;
+    cost->counts_deleted = false;
+    cost->left = keys_max;
+    return true;
+}
+
+int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work_max,
+                     enum sr_api_error *ret_error, struct sr_err *err)
+{
+    size_t granted = work_max < cost->left ? work_max : cost->left;
+    struct sr_work work = {.left = granted, .compacted = sr_view_compact_revision(view)};
+    int status = SR_OK;
+    if (!cost->decided) {
+        status = sr_txn_path_decide(&cost->path, cost->request, view, INT64_MAX, &work, err);
+        cost->decided = status == SR_OK;
+    }
+    if (status == SR_OK) {
+        status = sr_txn_path_estimate(&cost->path, cost->request, view, &work, err);
+    }
+    /* Deleted keys always count toward the slice, so that it ends in time. */
+    cost->left -= granted - work.left - (cost->counts_deleted ? 0 : work.on_deleted);
+    if (status != SR_AGAIN || cost->left > 0) {
+        return status == SR_OK && begin_memory_pass(cost) ? SR_AGAIN : status;
+    }
+    return cost->path.for_memory
+               ? sr_err_set(err, SR_REJECTED,
+                            "strongroom: this node has memory for a write that deletes or sorts "
+                            "fewer than %zu keys: use smaller ranges",
+                            sr_budget(SR_BUDGET_WRITE_KEYS))
+               : reject_read(SR_API_TXN_TOO_LONG, ret_error, err);
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Grants leases, and ends them with all their keys.
+ */
+#ifndef SR_STORAGE_STATE_LEASE_LEASE_H
+#define SR_STORAGE_STATE_LEASE_LEASE_H
+
+#include "proto/command.pb-c.h"
+#include "storage/state/kv/revision.h"
+
+/* Apply @command, which came in a log entry of @term. The keys of a lease that ends are deleted in
+ * @change, in ascending order. Whoever is answered is told so in *@ret_error and @reply. Fails only
+ * if the store does, or with SR_FORMAT when this node acts at a lower feature level. */
+int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *command, uint64_t term,
+                   struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
+
+#endif

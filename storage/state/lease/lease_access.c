@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Leases with keys of others. Who ends a lease deletes its keys, and so needs to be allowed to
+ * write all of them. So does who puts a key under a lease: it would end with those, and with it
+ * there, their owner could not end the lease any more.
+ */
+#include "storage/state/lease/lease_access.h"
+
+#include "base/alloc.h"
+#include "storage/mvcc/lease/lease_keys.h"
+
+struct access_check {
+    struct sr_view *view;
+    struct sr_access *access;
+    const char *user;
+    bool is_denied;
+};
+
+bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
+                             const char *user, enum sr_right right)
+{
+    size_t count = 0;
+    bool permitted = true;
+    struct sr_bytes *keys = sr_lease_names_sort(names, &count);
+    for (size_t i = 0; permitted && i < count; i++) {
+        permitted = sr_access_permits(access, user, right, keys[i], (struct sr_bytes){0});
+    }
+    sr_free(keys);
+    return permitted;
+}
+
+static int check_lease(struct access_check *access_check, int64_t lease, struct sr_err *err)
+{
+    struct sr_lease_search search = {.lease = lease};
+    if (lease == 0 || access_check->is_denied) {
+        return SR_OK;
+    }
+    int status = sr_lease_search_step(&search, access_check->view, SIZE_MAX, err);
+    if (status == SR_OK) {
+        access_check->is_denied = !sr_lease_keys_permitted(&search.names, access_check->access,
+                                                           access_check->user, SR_RIGHT_WRITE);
+    }
+    sr_lease_search_close(&search);
+    return status;
+}
+
+static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
+                     struct sr_err *err);
+
+static int check_ops(struct access_check *access_check, Etcdserverpb__RequestOp *const *ops,
+                     size_t count, struct sr_err *err)
+{
+    int status = SR_OK;
+    for (size_t i = 0; status == SR_OK && i < count; i++) {
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            status = check_lease(access_check, ops[i]->request_put->lease, err);
+        } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            status = check_txn(access_check, ops[i]->request_txn, err);
+        }
+    }
+    return status;
+}
+
+static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
+                     struct sr_err *err)
+{
+    int status = check_ops(access_check, txn->success, txn->n_success, err);
+    return status == SR_OK ? check_ops(access_check, txn->failure, txn->n_failure, err) : status;
+}
+
+int sr_lease_access(struct sr_store *store, struct sr_access *access,
+                    const Strongroom__Command *command, enum sr_api_error *ret_error,
+                    struct sr_err *err)
+{
+    struct access_check access_check = {.view = sr_writer_view(store), .access = access};
+    int status = SR_OK;
+    if (command->user == NULL || sr_access_is_root(access, command->user->user)) {
+        return SR_OK;
+    }
+    access_check.user = command->user->user;
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+        status = check_lease(&access_check, command->put->lease, err);
+    } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
+        status = check_txn(&access_check, command->txn, err);
+    } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE &&
+               command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
+        status = check_lease(&access_check, command->lease->revoke->id, err);
+    }
+    if (access_check.is_denied) {
+        *ret_error = SR_API_PERMISSION_DENIED;
+    }
+    return status;
+}

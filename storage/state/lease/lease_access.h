@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Which users may do something to a lease, by the keys that are under it.
+ */
+#ifndef SR_STORAGE_STATE_LEASE_LEASE_ACCESS_H
+#define SR_STORAGE_STATE_LEASE_LEASE_ACCESS_H
+
+#include "proto/api_error.h"
+#include "storage/state/auth/users.h"
+
+struct sr_lease_names;
+
+/* Apply thread: refuse @command if its user may not write all keys of the leases in it. Everything
+ * else about it must be permitted. Fails only if the store does. */
+int sr_lease_access(struct sr_store *store, struct sr_access *access,
+                    const Strongroom__Command *command, enum sr_api_error *ret_error,
+                    struct sr_err *err);
+bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
+                             const char *user, enum sr_right right);
+
+#endif

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One row for each replicated part. The names, flags and events here are stored on disks, in
+ * snapshots and in the state hash, so they must never change.
+ */
+#include "storage/state/system_records.h"
+
+#include "storage/state/audit/audit_apply.h"
+#include "storage/state/auth/users_state.h"
+#include "storage/state/backup/catalog.h"
+#include "storage/state/cluster/membership.h"
+#include "storage/state/erasure/erasure_state.h"
+#include "storage/state/kv/revision_times.h"
+
+const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
+    [SR_SYSTEM_MEMBERSHIP] = {.name = "cluster",
+                              .event = 4,
+                              .check = sr_membership_check,
+                              .published = sr_membership_published},
+    [SR_SYSTEM_CATALOG] = {.name = "offsite",
+                           .secret_name = "offsite-secret",
+                           .secret_bytes = SR_BACKUP_SECRET_BYTES,
+                           .snapshot_flag = 1,
+                           .is_cluster_local = true,
+                           .event = 5,
+                           .check = sr_backup_catalog_check,
+                           .loaded = sr_backup_catalog_loaded},
+    [SR_SYSTEM_USERS] = {.name = "users",
+                         .snapshot_flag = 8,
+                         .event = 7,
+                         .check = sr_users_state_check},
+    [SR_SYSTEM_SESSIONS] = {.name = "sessions",
+                            .snapshot_flag = 16,
+                            .is_cluster_local = true,
+                            .event = 8,
+                            .check = sr_sessions_state_check},
+    [SR_SYSTEM_AUDIT] = {.name = "audit-record",
+                         .snapshot_flag = 32,
+                         .event = 9,
+                         .check = sr_audit_state_check},
+    [SR_SYSTEM_ERASURE] = {.name = "erasure",
+                           .snapshot_flag = 128,
+                           .event = 11,
+                           .check = sr_erasure_state_check,
+                           .published = sr_erasure_state_published},
+    [SR_SYSTEM_REVISION_TIMES] = {.name = "revision-times",
+                                  .snapshot_flag = 512,
+                                  .is_cluster_local = true,
+                                  .event = 13,
+                                  .check = sr_revision_times_check},
+};

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What watchers read: the puts and deletes of a store in the order in which they happened, packed
+ * as they are sent.
+ *
+ * A feed reads through one view, up to its revision. Whoever wants more, or is slow, keeps only a
+ * place, and goes on from there with a later view. So watchers cost the apply thread nothing.
+ */
+#ifndef SR_STORAGE_STATE_WATCH_EVENTS_H
+#define SR_STORAGE_STATE_WATCH_EVENTS_H
+
+#include "storage/mvcc/interval.h"
+#include "storage/mvcc/view.h"
+
+/* What a node says of its watchers. Any thread. */
+struct sr_watch_metrics {
+    struct sr_gauge streams;
+    struct sr_gauge watchers;
+    struct sr_gauge key_bytes; /* of their keys and range ends */
+    struct sr_gauge slow;      /* of these, those that are not in sync */
+    struct sr_counter events;
+    struct sr_counter messages; /* with events */
+    struct sr_counter canceled; /* watchers that the node cancelled, mostly after a compaction */
+};
+
+struct sr_event_iter;
+
+/* Where a feed goes on: at the first event at or after (revision, sub). */
+struct sr_event_position {
+    int64_t revision;
+    uint32_t sub;                      /* 0: at the beginning of the revision */
+} __attribute__((packed, aligned(4))); /* each watcher has one */
+
+/* One put or delete. */
+struct sr_watch_event {
+    int64_t revision;
+    struct sr_bytes key; /* valid until the next call */
+    bool is_delete;
+};
+
+/* Whether @view has all events from @revision on. If not, they have been compacted. */
+bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision);
+
+/* Read from @position on; with @interval, only the events of its keys. The view and the bytes of
+ * the interval must stay valid until sr_event_iter_close. */
+struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
+                                         const struct sr_interval *interval);
+void sr_event_iter_close(struct sr_event_iter *iter); /* before its view; NULL is fine */
+
+/* The next event. *work counts down by the events looked at, and the KiB of values read. SR_AGAIN:
+ * none is left. SR_NOT_FOUND: the view has no more events. Anything else: the store has failed. */
+int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch_event *ret,
+                       struct sr_err *err);
+/* Where to go on: after the current event, or after all that was looked at. */
+struct sr_event_position sr_event_position(const struct sr_event_iter *iter);
+
+/* Append the current event to @buf, as field 11 of a WatchResponse. With @with_previous, it has the
+ * version that the event replaced, if there was one and it has not been compacted. */
+int sr_event_iter_pack(struct sr_event_iter *iter, struct sr_buf *buf, bool with_previous,
+                       struct sr_err *err);
+
+#endif

@@ -1,0 +1,1056 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Users at one node: how they log in, who is refused what and when, and what the node proposes. The
+ * rules of the state itself are in tests/unit/storage/state/auth/test_users.c.
+ */
+#include "tests/unit/node/api/harness.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "node/api/auth/password_rules.h"
+#include "proto/auth.pb-c.h"
+#include "proto/level.h"
+#include "proto/strongroom.pb-c.h"
+#include "proto/watch.pb-c.h"
+#include "storage/state/auth/users.h"
+
+#define AUTH "/etcdserverpb.Auth/"
+
+enum { READ, WRITE, READWRITE };
+/* Of the first block of waiting calls. */
+#define SERVICE_SLOTS 256
+
+static void release(void *message)
+{
+    protobuf_c_message_free_unpacked(message, NULL);
+}
+
+static char *text(const char *constant)
+{
+    return (char *)bytes(constant).data;
+}
+
+/* Let @test go on until it is answered: catch up, hash passwords, apply. */
+static struct test_call *finished(struct world *world, struct test_call *test)
+{
+    for (int i = 0; i < 20 && !test->answered; i++) {
+        if (consensus.reads != NULL) {
+            answer_reads(world, SR_API_NONE);
+        } else if (consensus.proposals != NULL) {
+            commit(world);
+        } else {
+            await_mail(world);
+        }
+        turns(world);
+    }
+    return test;
+}
+
+static void succeeds(struct test_call *test)
+{
+    assert_true(test->answered);
+    assert_string_equal(test->text, "");
+    call_free(test);
+}
+
+static struct test_call *call_as(struct world *world, const char *token, const char *path,
+                                 const ProtobufCMessage *request)
+{
+    struct test_call *test = call_new(path, request);
+    test->call.token = token;
+    call_make(world, test);
+    return finished(world, test);
+}
+
+/* ---- Requests ---- */
+
+static struct test_call *add_user(struct world *world, const char *token, const char *name,
+                                  const char *password)
+{
+    Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    request.name = text(name);
+    request.password = text(password);
+    return call_as(world, token, AUTH "UserAdd", &request.base);
+}
+
+static struct test_call *set_password(struct world *world, const char *token, const char *name,
+                                      const char *password, const char *hash)
+{
+    Etcdserverpb__AuthUserChangePasswordRequest request =
+        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    request.name = text(name);
+    request.password = text(password);
+    request.hashedpassword = text(hash);
+    return call_as(world, token, AUTH "UserChangePassword", &request.base);
+}
+
+static struct test_call *grant_role(struct world *world, const char *token, const char *user,
+                                    const char *role)
+{
+    Etcdserverpb__AuthUserGrantRoleRequest request =
+        ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    request.user = text(user);
+    request.role = text(role);
+    return call_as(world, token, AUTH "UserGrantRole", &request.base);
+}
+
+static struct test_call *add_role(struct world *world, const char *token, const char *name)
+{
+    Etcdserverpb__AuthRoleAddRequest request = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+    request.name = text(name);
+    return call_as(world, token, AUTH "RoleAdd", &request.base);
+}
+
+static struct test_call *grant(struct world *world, const char *token, const char *role, int type,
+                               const char *key, const char *end)
+{
+    Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
+    Etcdserverpb__AuthRoleGrantPermissionRequest request =
+        ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+    permission.permtype = (Authpb__Permission__Type)type;
+    permission.key = bytes(key);
+    permission.range_end = bytes(end);
+    request.name = text(role);
+    request.perm = &permission;
+    return call_as(world, token, AUTH "RoleGrantPermission", &request.base);
+}
+
+static struct test_call *enable(struct world *world)
+{
+    Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    return call_as(world, "", AUTH "AuthEnable", &request.base);
+}
+
+static struct test_call *log_in(struct world *world, const char *name, const char *password)
+{
+    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    request.name = text(name);
+    request.password = text(password);
+    return call_as(world, "", AUTH "Authenticate", &request.base);
+}
+
+/* The token of a login that succeeds; valid until the next call. */
+static const char *token_of(struct test_call *test)
+{
+    static char token[128];
+    Etcdserverpb__AuthenticateResponse *response =
+        expect_reply(test, &etcdserverpb__authenticate_response__descriptor);
+    snprintf(token, sizeof(token), "%s", response->token);
+    release(response);
+    return token;
+}
+
+static struct test_call *put_as(struct world *world, const char *token, const char *key)
+{
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    request.key = bytes(key);
+    return call_as(world, token, "/etcdserverpb.KV/Put", &request.base);
+}
+
+static struct test_call *get_as(struct world *world, const char *token, const char *key)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = bytes(key);
+    return call_as(world, token, "/etcdserverpb.KV/Range", &request.base);
+}
+
+/* root/root, and anna/anna with the role "care", which may read and write "a" up to "c". */
+static void configure(struct world *world)
+{
+    succeeds(add_user(world, "", "root", "root"));
+    succeeds(grant_role(world, "", "root", "root"));
+    succeeds(add_user(world, "", "anna", "anna"));
+    succeeds(add_role(world, "", "care"));
+    succeeds(grant(world, "", "care", READWRITE, "a", "c"));
+    succeeds(grant_role(world, "", "anna", "care"));
+    succeeds(enable(world));
+}
+
+/* ---- Logging in ---- */
+
+static void a_password_becomes_a_token(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    expect_error(log_in(world, "anna", "anna"), SR_API_AUTH_NOT_ENABLED);
+    configure(world);
+    expect_error(log_in(world, "anna", "root"), SR_API_AUTHENTICATION_FAILED);
+    expect_error(log_in(world, "nobody", "anna"), SR_API_AUTHENTICATION_FAILED);
+    expect_error(log_in(world, "", ""), SR_API_AUTHENTICATION_FAILED);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    succeeds(put_as(world, token, "a"));
+    succeeds(get_as(world, token, "b"));
+    expect_error(put_as(world, token, "c"), SR_API_PERMISSION_DENIED);
+    expect_error(get_as(world, token, "c"), SR_API_PERMISSION_DENIED);
+    expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    expect_error(get_as(world, "", "a"), SR_API_USER_EMPTY);
+    expect_error(put_as(world, "wrong", "a"), SR_API_INVALID_TOKEN);
+    succeeds(put_as(world, token_of(log_in(world, "root", "root")), "c"));
+}
+
+/* A client that logs in all the time costs no hash and no entry of the log. */
+static void who_logs_in_again_gets_the_same_token(void **state)
+{
+    struct world *world = *state;
+    char first[128];
+    configure(world);
+    snprintf(first, sizeof(first), "%s", token_of(log_in(world, "anna", "anna")));
+    size_t before = consensus.proposal_count;
+    for (int i = 0; i < 100; i++) {
+        assert_string_equal(token_of(log_in(world, "anna", "anna")), first);
+    }
+    assert_int_equal(consensus.proposal_count, before);
+    expect_error(log_in(world, "anna", "other"), SR_API_AUTHENTICATION_FAILED);
+    const char *root = token_of(log_in(world, "root", "root"));
+    succeeds(set_password(world, root, "anna", "other", ""));
+    expect_error(put_as(world, first, "a"), SR_API_INVALID_TOKEN);
+    expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
+    assert_string_not_equal(token_of(log_in(world, "anna", "other")), first);
+}
+
+/* Its session must be of the password that was checked, not of one that came meanwhile. */
+static void a_password_that_changes_meanwhile_does_not_log_in(void **state)
+{
+    struct world *world = *state;
+    configure(world);
+    const char *root = token_of(log_in(world, "root", "root"));
+    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    request.name = text("anna");
+    request.password = text("anna");
+    struct test_call *login = caught_up(world, call(world, AUTH "Authenticate", &request.base));
+    await_mail(world); /* the password was right: its session is proposed */
+    struct sr_proposal *held = take_proposal();
+    succeeds(set_password(world, root, "anna", "other", ""));
+    held->msg.next = NULL;
+    consensus.proposals = &held->msg;
+    commit(world);
+    turns(world);
+    expect_error(login, SR_API_AUTHENTICATION_FAILED);
+}
+
+/* A member that lies can commit a command with any origin and sequence. */
+static void no_other_member_can_say_that_a_password_is_right(void **state)
+{
+    struct world *world = *state;
+    configure(world);
+    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    request.name = text("anna");
+    request.password = text("wrong");
+    struct test_call *login = caught_up(world, call(world, AUTH "Authenticate", &request.base));
+    for (uint64_t slot = 0; slot < SERVICE_SLOTS; slot++) {
+        for (uint64_t use = 1; use < 4; use++) {
+            sr_origins_post_result(&world->origins, world->origin, use << 16 | slot, SR_API_NONE,
+                                   0);
+        }
+    }
+    expect_error(finished(world, login), SR_API_AUTHENTICATION_FAILED);
+}
+
+/* Users come from etcd with the hashes that it made. */
+static void bcrypt_is_taken_and_checked(void **state)
+{
+    struct world *world = *state;
+    static const char of_secret[] = /* "secret", cost 4 */
+        "JDJhJDA0JGFiY2RlZmdoaWprbG1ub3BxcnN0dXUycjlPZkpuZkNzZG5lQVhBR0huUzRVcEZGUDhXSXJX";
+    configure(world);
+    const char *root = token_of(log_in(world, "root", "root"));
+    expect_error(set_password(world, root, "anna", "", "nonsense"), SR_API_HASH_INVALID);
+    succeeds(set_password(world, root, "anna", "", of_secret));
+    expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
+    (void)token_of(log_in(world, "anna", "secret"));
+}
+
+/* ---- Time ---- */
+
+static void tokens_end(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    succeeds(put_as(world, token, "a"));
+    world->env.login_rules.token_idle_timeout_ms = 20;
+    (void)sr_clock_sleep(50, NULL);
+    expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    world->env.login_rules.token_idle_timeout_ms = 900000;
+    succeeds(put_as(world, token, "a"));
+    world->env.login_rules.token_max_age_ms = 20;
+    (void)sr_clock_sleep(50, NULL);
+    expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
+}
+
+static uint64_t used_ms(struct world *world)
+{
+    size_t count = 0;
+    struct sr_access *access = sr_access_new();
+    (void)sr_access_refresh(access, world->store);
+    const struct sr_user_session *sessions = sr_access_sessions(access, &count);
+    assert_int_equal(count, 1);
+    uint64_t date_ms = sessions[0].record->used_ms;
+    sr_access_free(access);
+    return date_ms;
+}
+
+/* In one command, and not before it matters. */
+static void uses_are_told_to_the_others(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    uint64_t before_ms = used_ms(world);
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    assert_null(consensus.proposals);
+    world->env.login_rules.token_idle_timeout_ms = 400;
+    (void)sr_clock_sleep(150, NULL);
+    succeeds(get_as(world, token, "a"));
+    world->handler.on_tick(world->handler.arg, 2000 * SECOND_NS);
+    commit(world);
+    assert_true(used_ms(world) >= before_ms + 100);
+}
+
+/* ---- Lockout ---- */
+
+/* Three wrong passwords lock anna out. */
+static void configure_lockout(struct world *world)
+{
+    world->env.login_rules.max_login_attempts = 3;
+    world->env.login_rules.lockout_duration_ms = 3600000;
+    configure(world);
+    consensus.info.is_leader = true;
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS); /* the leader's rules count */
+    commit(world);
+}
+
+static const char *new_guess(void)
+{
+    static char guess[32];
+    static unsigned number;
+    snprintf(guess, sizeof(guess), "wrong %u", number++);
+    return guess;
+}
+
+static void guessing_locks_a_user_out(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure_lockout(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    for (int i = 0; i < 3; i++) {
+        expect_error(log_in(world, "anna", new_guess()), SR_API_AUTHENTICATION_FAILED);
+        commit(world);
+    }
+    expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
+    assert_null(consensus.proposals); /* guessing on makes no work */
+    succeeds(put_as(world, token, "a"));
+    Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
+    request.name = text("anna");
+    const char *path = "/strongroom.v1.Cluster/UserUnlock";
+    expect_error(call_as(world, token, path, &request.base), SR_API_PERMISSION_DENIED);
+    const char *root = token_of(log_in(world, "root", "root"));
+    succeeds(call_as(world, root, path, &request.base));
+    request.name = text("nobody");
+    expect_error(call_as(world, root, path, &request.base), SR_API_USER_NOT_FOUND);
+    (void)token_of(log_in(world, "anna", "anna"));
+}
+
+/* A login of anna that has passed its read index. */
+static struct test_call *start_login(struct world *world, const char *password)
+{
+    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    request.name = text("anna");
+    request.password = text(password);
+    struct test_call *test = call(world, AUTH "Authenticate", &request.base);
+    answer_reads(world, SR_API_NONE);
+    turns(world);
+    return test;
+}
+
+static void await_answer(struct world *world, const struct test_call *test)
+{
+    while (!test->answered) {
+        await_mail(world);
+    }
+}
+
+static bool is_locked(struct world *world)
+{
+    struct sr_access *access = sr_access_new();
+    (void)sr_access_refresh(access, world->store);
+    bool locked = sr_access_is_locked(access, "anna", sr_clock_wall_ms());
+    sr_access_free(access);
+    return locked;
+}
+
+/* The cache answers at once. So a client that gets no answer knows that its guess was wrong. */
+static void a_guess_that_misses_the_cache_counts_at_once(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    (void)token_of(log_in(world, "anna", "anna"));
+    struct test_call *guess = start_login(world, new_guess());
+    assert_non_null(consensus.proposals);
+    struct test_call *right = start_login(world, "anna");
+    expect_open(right); /* the cache answers no second guess */
+    call_cancel(world, right);
+    await_answer(world, guess);
+    expect_error(guess, SR_API_AUTHENTICATION_FAILED);
+    for (int i = 0; i < 2; i++) {
+        commit(world);
+        assert_false(is_locked(world)); /* the first guess counted only once */
+        expect_error(log_in(world, "anna", new_guess()), SR_API_AUTHENTICATION_FAILED);
+    }
+    commit(world);
+    assert_true(is_locked(world));
+}
+
+static void concurrent_guesses_do_not_outrun_the_lockout(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    for (int i = 0; i < 3; i++) {
+        struct test_call *guess = start_login(world, new_guess());
+        await_answer(world, guess);
+        expect_error(guess, SR_API_AUTHENTICATION_FAILED);
+    }
+    size_t before = consensus.proposal_count;
+    struct test_call *right = start_login(world, "anna");
+    while (consensus.proposal_count == before) {
+        await_mail(world);
+    }
+    expect_error(finished(world, right), SR_API_AUTHENTICATION_FAILED);
+}
+
+static void a_failure_counts_although_consensus_was_busy(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    for (int i = 0; i < 3; i++) {
+        struct test_call *guess = start_login(world, new_guess());
+        consensus.refuse = i == 2;
+        await_answer(world, guess);
+        expect_error(guess, SR_API_AUTHENTICATION_FAILED);
+    }
+    consensus.refuse = false;
+    commit(world);
+    expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
+    assert_true(is_locked(world));
+}
+
+static void repeats_of_a_wrong_password_count_once(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    for (int i = 0; i < 5; i++) {
+        expect_error(log_in(world, "anna", "old"), SR_API_AUTHENTICATION_FAILED);
+        commit(world);
+    }
+    (void)token_of(log_in(world, "anna", "anna"));
+    expect_error(log_in(world, "anna", "old"), SR_API_AUTHENTICATION_FAILED);
+    assert_null(consensus.proposals);
+    (void)token_of(start_login(world, "anna")); /* still from the cache */
+}
+
+/* ---- Who else ---- */
+
+static void a_certificate_is_a_user_if_there_is_one(void **state)
+{
+    struct world *world = *state;
+    configure(world);
+    expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    const char *root = token_of(log_in(world, "root", "root"));
+    succeeds(add_user(world, root, "tester", "")); /* as the harness is called */
+    expect_error(put_as(world, "", "a"), SR_API_PERMISSION_DENIED);
+    succeeds(grant_role(world, root, "tester", "care"));
+    succeeds(put_as(world, "", "a"));
+    expect_error(put_as(world, "wrong", "a"), SR_API_INVALID_TOKEN);
+}
+
+static void a_write_that_follows_auth_enable_in_the_log_is_identified(void **state)
+{
+    struct world *world = *state;
+    succeeds(add_user(world, "", "root", "root"));
+    succeeds(grant_role(world, "", "root", "root"));
+    succeeds(add_user(world, "", "tester", ""));
+    succeeds(grant_role(world, "", "tester", "root"));
+    Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    struct test_call *enabling = call(world, AUTH "AuthEnable", &request.base);
+    while (consensus.proposals == NULL) {
+        answer_reads(world, SR_API_NONE);
+        turns(world);
+    }
+    struct test_call *write = call_put(world, "a", "1");
+    succeeds(finished(world, enabling));
+    succeeds(finished(world, write));
+}
+
+static void administrators_change_the_cluster_but_no_users(void **state)
+{
+    struct world *world = *state;
+    char *administrators[] = {text("tester")};
+    Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    configure(world);
+    expect_error(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base),
+                 SR_API_USER_EMPTY);
+    world->env.administrators = administrators;
+    world->env.administrator_count = 1;
+    succeeds(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base));
+    expect_error(add_user(world, "", "mine", "mine"), SR_API_USER_EMPTY);
+    expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    administrators[0] = text("somebody");
+    const char *root = token_of(log_in(world, "root", "root"));
+    expect_error(call_as(world, root, "/etcdserverpb.KV/Compact", &compaction.base),
+                 SR_API_NOT_ADMINISTRATOR);
+    succeeds(add_user(world, root, "mine", "mine"));
+}
+
+/* Two hashes reveal the value that was written between them. */
+static void hashes_need_permission_to_read_everything(void **state)
+{
+    struct world *world = *state;
+    char *administrators[] = {text("tester")};
+    static const char *const paths[] = {"/etcdserverpb.Maintenance/HashKV",
+                                        "/etcdserverpb.Maintenance/Hash"};
+    Etcdserverpb__HashRequest empty = ETCDSERVERPB__HASH_REQUEST__INIT;
+    Etcdserverpb__HashKVRequest future = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    const ProtobufCMessage *requests[] = {&future.base, &empty.base};
+    future.revision = 1000;
+    configure(world);
+    world->env.administrators = administrators;
+    world->env.administrator_count = 1;
+    const char *anna = token_of(log_in(world, "anna", "anna"));
+    for (size_t i = 0; i < 2; i++) {
+        expect_error(call_as(world, "", paths[i], requests[i]), SR_API_USER_EMPTY);
+        expect_error(call_as(world, anna, paths[i], requests[i]), SR_API_PERMISSION_DENIED);
+    }
+    const char *root = token_of(log_in(world, "root", "root"));
+    expect_error(call_as(world, root, paths[0], requests[0]), SR_API_FUTURE_REVISION);
+    succeeds(call_as(world, root, paths[1], requests[1]));
+}
+
+/* This node hears of a permission later than the client. */
+static void a_refusal_waits_until_the_node_is_up_to_date(void **state)
+{
+    struct world *world = *state;
+    configure(world);
+    char token[128];
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    request.key = bytes("x");
+    struct test_call *test = call_new("/etcdserverpb.KV/Put", &request.base);
+    test->call.token = token;
+    call_make(world, test);
+    expect_open(test);
+    struct sr_msg *held = consensus.reads; /* meanwhile */
+    consensus.reads = NULL;
+    succeeds(grant(world, token_of(log_in(world, "root", "root")), "care", WRITE, "x", ""));
+    consensus.reads = held;
+    succeeds(finished(world, test));
+}
+
+/* A read waits for its index. What was permitted when it came may not be any more. */
+static void a_read_is_checked_when_it_begins(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = bytes("a");
+    struct test_call *test = call_new("/etcdserverpb.KV/Range", &request.base);
+    test->call.token = token;
+    call_make(world, test);
+    expect_open(test);
+    struct sr_msg *held = consensus.reads;
+    consensus.reads = NULL;
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("care");
+    succeeds(
+        call_as(world, token_of(log_in(world, "root", "root")), AUTH "RoleDelete", &removal.base));
+    consensus.reads = held;
+    expect_error(finished(world, test), SR_API_PERMISSION_DENIED);
+}
+
+static void users_see_themselves(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    Etcdserverpb__AuthUserGetRequest user = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    Etcdserverpb__AuthRoleGetRequest role = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
+    user.name = text("anna");
+    Etcdserverpb__AuthUserGetResponse *got =
+        expect_reply(call_as(world, token, AUTH "UserGet", &user.base),
+                     &etcdserverpb__auth_user_get_response__descriptor);
+    assert_int_equal(got->n_roles, 1);
+    assert_string_equal(got->roles[0], "care");
+    release(got);
+    role.role = text("care");
+    succeeds(call_as(world, token, AUTH "RoleGet", &role.base));
+    user.name = text("root");
+    role.role = text("root");
+    expect_error(call_as(world, token, AUTH "UserGet", &user.base), SR_API_PERMISSION_DENIED);
+    expect_error(call_as(world, token, AUTH "RoleGet", &role.base), SR_API_PERMISSION_DENIED);
+    Etcdserverpb__AuthUserListRequest list = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+    expect_error(call_as(world, token, AUTH "UserList", &list.base), SR_API_PERMISSION_DENIED);
+    Etcdserverpb__AuthUserListResponse *users = expect_reply(
+        call_as(world, token_of(log_in(world, "root", "root")), AUTH "UserList", &list.base),
+        &etcdserverpb__auth_user_list_response__descriptor);
+    assert_int_equal(users->n_users, 2);
+    assert_string_equal(users->users[0], "anna");
+    release(users);
+}
+
+/* ---- Watches ---- */
+
+#define REFUSED(code, text) "rpc error: code = " code " desc = etcdserver: " text
+
+static struct test_call *watch_as(struct world *world, const char *token, const char *key,
+                                  const char *end)
+{
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    create.key = bytes(key);
+    create.range_end = bytes(end);
+    struct test_call *test = call_new("/etcdserverpb.Watch/Watch", &request.base);
+    test->call.token = token;
+    call_make(world, test);
+    test->call.message = (struct sr_bytes){0}; /* as rpc does: it was handed over */
+    return test;
+}
+
+/* The next message says that. @reason NULL: it is not cancelled. */
+static void expect_watch(struct test_call *test, bool created, const char *reason, size_t events)
+{
+    Etcdserverpb__WatchResponse *response =
+        expect_message(test, &etcdserverpb__watch_response__descriptor);
+    assert_string_equal(response->cancel_reason, reason == NULL ? "" : reason);
+    assert_int_equal(response->created, created);
+    assert_int_equal(response->canceled, reason != NULL);
+    assert_int_equal(response->n_events, events);
+    release(response);
+}
+
+static void login_required_serves_no_record_before_authentication_is_on(void **state)
+{
+    struct world *world = *state;
+    Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    succeeds(add_user(world, "", "root", "root")); /* without the role root */
+    world->env.login_rules.required = true;
+    expect_error(put_as(world, "", "a"), SR_API_AUTH_PENDING);
+    expect_error(get_as(world, "", "a"), SR_API_AUTH_PENDING);
+    struct test_call *watch = watch_as(world, "", "a", "c");
+    consensus.info.is_leader = false;
+    world->handler.on_tick(world->handler.arg, 998 * SECOND_NS);
+    expect_error(watch, SR_API_AUTH_PENDING);
+    expect_error(add_user(world, "", "mine", "mine"), SR_API_AUTH_PENDING);
+    expect_error(log_in(world, "root", "root"), SR_API_AUTH_PENDING);
+
+    consensus.info.is_leader = true;
+    world->env.audit.enabled = true; /* configured, but not begun */
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    assert_null(consensus.proposals);
+    world->env.audit.enabled = false;
+    world->handler.on_tick(world->handler.arg, 1002 * SECOND_NS);
+    commit(world);
+    expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    const char *root = token_of(log_in(world, "root", "root"));
+    succeeds(put_as(world, root, "a"));
+    expect_error(call_as(world, root, AUTH "AuthDisable", &disable.base), SR_API_AUTH_REQUIRED);
+
+    world->env.login_rules.required = false;
+    world->handler.on_tick(world->handler.arg, 1004 * SECOND_NS);
+    commit(world);
+    expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    succeeds(call_as(world, root, AUTH "AuthDisable", &disable.base));
+}
+
+static void a_watch_needs_permission_to_read(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    struct test_call *permitted = watch_as(world, token, "a", "c");
+    expect_watch(permitted, true, NULL, 0);
+    static const struct {
+        bool has_token;
+        const char *key;
+        const char *end;
+        const char *reason;
+    } cases[] = {
+        {true, "a", "d", REFUSED("PermissionDenied", "permission denied")},
+        {true, "", "", REFUSED("PermissionDenied", "permission denied")},
+        {false, "a", "c", REFUSED("InvalidArgument", "user name is empty")},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct test_call *test =
+            watch_as(world, cases[i].has_token ? token : "", cases[i].key, cases[i].end);
+        expect_no_message(test); /* until this node has caught up */
+        answer_reads(world, SR_API_NONE);
+        turns(world);
+        expect_watch(test, true, cases[i].reason, 0);
+        call_cancel(world, test);
+    }
+    call_cancel(world, permitted);
+}
+
+static void a_watch_ends_with_its_permission(void **state)
+{
+    struct world *world = *state;
+    char anna[128];
+    char root[128];
+    configure(world);
+    snprintf(anna, sizeof(anna), "%s", token_of(log_in(world, "anna", "anna")));
+    snprintf(root, sizeof(root), "%s", token_of(log_in(world, "root", "root")));
+    struct test_call *test = watch_as(world, anna, "a", "c");
+    struct test_call *deaf = watch_as(world, anna, "a", "c");
+    struct test_call *other = watch_as(world, root, "a", "c");
+    expect_watch(test, true, NULL, 0);
+    expect_watch(deaf, true, NULL, 0);
+    expect_watch(other, true, NULL, 0);
+    succeeds(put_as(world, root, "a"));
+    expect_watch(test, false, NULL, 1);
+    expect_watch(deaf, false, NULL, 1);
+    expect_watch(other, false, NULL, 1);
+    deaf->takes_nothing = true;
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("care");
+    struct test_call *removed = call_new(AUTH "RoleDelete", &removal.base);
+    removed->call.token = root;
+    call_make(world, removed);
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    request.key = bytes("a");
+    struct test_call *put = call_new("/etcdserverpb.KV/Put", &request.base);
+    put->call.token = root;
+    call_make(world, put);
+    commit(world); /* both in one entry */
+    turns(world);
+    succeeds(removed);
+    succeeds(put);
+    expect_watch(test, false, REFUSED("PermissionDenied", "permission denied"), 0);
+    expect_no_message(test);
+    expect_watch(other, false, NULL, 1);
+    expect_open(deaf);
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    expect_error(deaf, SR_API_PERMISSION_DENIED); /* nothing else tells it */
+    call_cancel(world, test);
+    call_cancel(world, other);
+}
+
+/* It asks how far it is, and that finds out that it may not watch any more. */
+static void a_watch_ends_while_it_asks_for_progress(void **state)
+{
+    struct world *world = *state;
+    char anna[128];
+    char root[128];
+    configure(world);
+    snprintf(anna, sizeof(anna), "%s", token_of(log_in(world, "anna", "anna")));
+    snprintf(root, sizeof(root), "%s", token_of(log_in(world, "root", "root")));
+    struct test_call *test = watch_as(world, anna, "a", "c");
+    expect_watch(test, true, NULL, 0);
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("care");
+    struct test_call *removed = call_new(AUTH "RoleDelete", &removal.base);
+    removed->call.token = root;
+    call_make(world, removed);
+    commit(world); /* no turn yet */
+    test->takes_nothing = true;
+    Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+    request.progress_request = &progress;
+    assert_false(call_say(world, test, &request.base));
+    turns(world);
+    succeeds(removed);
+    test->takes_nothing = false;
+    succeeds(put_as(world, root, "a"));
+    expect_no_message(test); /* there is room again, and still nothing comes */
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    expect_error(test, SR_API_PERMISSION_DENIED);
+}
+
+static void watches_from_before_need_a_user_too(void **state)
+{
+    struct world *world = *state;
+    struct test_call *test = watch_as(world, "", "a", "");
+    expect_watch(test, true, NULL, 0);
+    configure(world);
+    turns(world);
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    expect_watch(test, false, REFUSED("InvalidArgument", "user name is empty"), 0);
+    call_cancel(world, test);
+}
+
+/* ---- Long calls ---- */
+
+#define LOG_IN_AGAIN "strongroom: the auth token of this call is no longer valid: log in again"
+
+static void tick(struct world *world)
+{
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+}
+
+static void expire_tokens(struct world *world)
+{
+    world->env.login_rules.token_max_age_ms = 1;
+    (void)sr_clock_sleep(5, NULL);
+}
+
+static struct test_call *open_watch(struct world *world, char token[128])
+{
+    configure(world);
+    snprintf(token, 128, "%s", token_of(log_in(world, "anna", "anna")));
+    struct test_call *test = watch_as(world, token, "a", "c");
+    expect_watch(test, true, NULL, 0);
+    return test;
+}
+
+static void a_watch_ends_when_its_token_expires(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    struct test_call *test = open_watch(world, token);
+    tick(world);
+    expect_open(test);
+    expire_tokens(world);
+    tick(world);
+    expect_no_message(test); /* clients do not resume a canceled watcher */
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+
+    test = watch_as(world, token, "a", "c"); /* some clients log in only after this answer */
+    tick(world);
+    answer_reads(world, SR_API_NONE);
+    turns(world);
+    expect_watch(test, true, REFUSED("Unauthenticated", "invalid auth token"), 0);
+    call_cancel(world, test);
+}
+
+static void a_new_watcher_with_an_expired_token_ends_the_call(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    struct test_call *test = open_watch(world, token);
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    create.key = bytes("b");
+    expire_tokens(world);
+    assert_false(call_say(world, test, &request.base));
+    assert_null(consensus.reads);
+    tick(world);
+    expect_no_message(test);
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+}
+
+static void a_watch_gets_no_event_after_a_password_change(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    struct test_call *test = open_watch(world, token);
+    const char *root = token_of(log_in(world, "root", "root"));
+    succeeds(set_password(world, root, "anna", "other", ""));
+    succeeds(put_as(world, root, "a"));
+    tick(world);
+    expect_no_message(test);
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+}
+
+/* A stream that has sent its first message, and waits for its client. */
+static struct test_call *open_range_stream(struct world *world, const char *token)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = bytes("a");
+    request.range_end = bytes("b");
+    request.serializable = true;
+    struct test_call *test = call_new("/etcdserverpb.KV/RangeStream", &request.base);
+    test->call.token = token;
+    call_make(world, test);
+    test->is_full = true;
+    turns(world);
+    expect_open(test);
+    assert_true(test->sent.size > 0);
+    sr_buf_clear(&test->sent);
+    return test;
+}
+
+static void a_range_stream_ends_with_its_permission_or_token(void **state)
+{
+    struct world *world = *state;
+    char anna[128];
+    char root[128];
+    put_many(world, "a", 500);
+    configure(world);
+    snprintf(anna, sizeof(anna), "%s", token_of(log_in(world, "anna", "anna")));
+    snprintf(root, sizeof(root), "%s", token_of(log_in(world, "root", "root")));
+    struct test_call *revoked = open_range_stream(world, anna);
+    struct test_call *expired = open_range_stream(world, root);
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("care");
+    succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
+    revoked->is_full = false;
+    world->handler.on_wake(world->handler.arg);
+    turns(world);
+    expect_no_message(revoked);
+    expect_error(revoked, SR_API_PERMISSION_DENIED);
+    expire_tokens(world);
+    expired->is_full = false;
+    tick(world);
+    expect_no_message(expired);
+    expect_error(expired, SR_API_INVALID_TOKEN);
+}
+
+static void an_export_ends_with_its_role(void **state)
+{
+    struct world *world = *state;
+    char root[128];
+    configure(world);
+    snprintf(root, sizeof(root), "%s", token_of(log_in(world, "root", "root")));
+    succeeds(add_role(world, root, "export"));
+    succeeds(grant_role(world, root, "root", "export"));
+    struct test_call *test = call_new_raw("/etcdserverpb.Maintenance/Snapshot", "", 0);
+    test->call.token = root;
+    test->takes_nothing = true;
+    call_make(world, test);
+    tick(world);
+    expect_open(test);
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("export");
+    succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
+    tick(world);
+    expect_error(test, SR_API_EXPORT_DENIED);
+}
+
+static void an_observer_ends_when_its_token_expires(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    struct test_call *test = call_new_raw("/v3electionpb.Election/Observe", "\n\1a", 3);
+    test->call.token = token;
+    call_make(world, test);
+    turns(world);
+    answer_reads(world, SR_API_NONE);
+    turns(world);
+    expect_open(test);
+    expire_tokens(world);
+    tick(world);
+    turns(world);
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+}
+
+/* ---- Passwords ---- */
+
+static void passwords_follow_the_rules(void **state)
+{
+    struct world *world = *state;
+    world->env.login_rules.password_min_length = 10;
+    world->env.login_rules.password_min_classes = 3;
+    expect_status(add_user(world, "", "root", "Ab1"), SR_GRPC_INVALID_ARGUMENT,
+                  "strongroom: the password needs at least 10 characters");
+    expect_status(add_user(world, "", "root", "abcdefghijk"), SR_GRPC_INVALID_ARGUMENT,
+                  "strongroom: the password needs at least 3 of these: small letters, capitals, "
+                  "digits, other characters");
+    expect_status(add_user(world, "", "root", "P4ssw0rd!2024"), SR_GRPC_INVALID_ARGUMENT,
+                  "strongroom: the password is a common one, or the user's name");
+    expect_status(add_user(world, "", "magdalena", "Magdalena99!"), SR_GRPC_INVALID_ARGUMENT,
+                  "strongroom: the password is a common one, or the user's name");
+    succeeds(add_user(world, "", "root", "Grünkohl mit 7 Birnen"));
+    Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    options.no_password = true;
+    request.name = text("machine");
+    request.options = &options;
+    succeeds(call_as(world, "", AUTH "UserAdd", &request.base));
+}
+
+static bool has_text(const struct sr_buf *buf, const char *needle)
+{
+    return memmem(buf->data, buf->size, needle, strlen(needle)) != NULL;
+}
+
+/* Nor a token: what is proposed goes to disks and to other machines. */
+static void no_password_is_in_a_command(void **state)
+{
+    struct world *world = *state;
+    Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    request.name = text("somebody");
+    request.password = text("open sesame");
+    struct test_call *test = call(world, AUTH "UserAdd", &request.base);
+    await_mail(world);
+    struct sr_proposal *proposal = take_proposal();
+    assert_true(has_text(&proposal->command, "somebody"));
+    assert_true(has_text(&proposal->command, "$argon2id$"));
+    assert_false(has_text(&proposal->command, "sesame"));
+    assert_true(test->call.is_secret); /* rpc wipes it */
+    sr_proposal_free(proposal);
+    call_cancel(world, test);
+}
+
+static void nothing_is_proposed_that_a_member_does_not_know(void **state)
+{
+    struct world *world = *state;
+    consensus.feature_level = SR_FEATURE_LEVEL_LEASES - 1;
+    expect_error(add_user(world, "", "root", "root"), SR_API_LEASES_LEVEL);
+    expect_error(add_role(world, "", "care"), SR_API_LEASES_LEVEL);
+    put(world, "a", "1");
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    request.key = bytes("a");
+    struct test_call *test = call(world, "/etcdserverpb.KV/Put", &request.base);
+    struct sr_proposal *proposal = take_proposal();
+    Strongroom__Command *command =
+        strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
+    assert_null(command->user);
+    strongroom__command__free_unpacked(command, NULL);
+    sr_proposal_free(proposal);
+    call_cancel(world, test);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_open, world_close)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_password_becomes_a_token),
+        TEST(who_logs_in_again_gets_the_same_token),
+        TEST(a_password_that_changes_meanwhile_does_not_log_in),
+        TEST(no_other_member_can_say_that_a_password_is_right),
+        TEST(bcrypt_is_taken_and_checked),
+        TEST(tokens_end),
+        TEST(uses_are_told_to_the_others),
+        TEST(guessing_locks_a_user_out),
+        TEST(a_write_that_follows_auth_enable_in_the_log_is_identified),
+        TEST(repeats_of_a_wrong_password_count_once),
+        TEST(a_guess_that_misses_the_cache_counts_at_once),
+        TEST(concurrent_guesses_do_not_outrun_the_lockout),
+        TEST(a_failure_counts_although_consensus_was_busy),
+        TEST(a_certificate_is_a_user_if_there_is_one),
+        TEST(administrators_change_the_cluster_but_no_users),
+        TEST(hashes_need_permission_to_read_everything),
+        TEST(a_refusal_waits_until_the_node_is_up_to_date),
+        TEST(a_read_is_checked_when_it_begins),
+        TEST(users_see_themselves),
+        TEST(login_required_serves_no_record_before_authentication_is_on),
+        TEST(a_watch_needs_permission_to_read),
+        TEST(a_watch_ends_with_its_permission),
+        TEST(a_watch_ends_while_it_asks_for_progress),
+        TEST(watches_from_before_need_a_user_too),
+        TEST(a_watch_ends_when_its_token_expires),
+        TEST(a_new_watcher_with_an_expired_token_ends_the_call),
+        TEST(a_watch_gets_no_event_after_a_password_change),
+        TEST(a_range_stream_ends_with_its_permission_or_token),
+        TEST(an_export_ends_with_its_role),
+        TEST(an_observer_ends_when_its_token_expires),
+        TEST(passwords_follow_the_rules),
+        TEST(no_password_is_in_a_command),
+        TEST(nothing_is_proposed_that_a_member_does_not_know),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

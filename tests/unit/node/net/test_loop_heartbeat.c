@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A loop that waits for a disk is not stuck. The kernel shows such a thread in state D. So it does
+ * a thread in posix_spawn, whose child here waits at a FIFO: that needs no disk and no privilege.
+ */
+#include <fcntl.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "node/net/loop_heartbeat.h"
+#include "tests/unit/cmocka.h"
+
+static sem_t go_on;
+
+static void *stand_still(void *fifo)
+{
+    pid_t child = 0;
+    char name[] = "true";
+    posix_spawn_file_actions_t actions;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, fifo, O_RDONLY, 0);
+    sr_loop_heartbeat();
+    sem_wait(&go_on);
+    sr_check(posix_spawnp(&child, name, &actions, NULL, (char *[]){name, NULL}, environ) == 0);
+    waitpid(child, NULL, 0);
+    sem_wait(&go_on);
+    sr_loop_heartbeat_stop();
+    posix_spawn_file_actions_destroy(&actions);
+    return NULL;
+}
+
+static bool becomes_missing(bool is_missing)
+{
+    for (int i = 0; i < 3000; i++) {
+        if (sr_loop_heartbeat_is_missing(0) == is_missing) {
+            return true;
+        }
+        usleep(10000);
+    }
+    return false;
+}
+
+static void a_wait_for_the_disk_is_excused(void **state)
+{
+    (void)state;
+    char dir[] = "/tmp/sr-pulse-XXXXXX";
+    char fifo[64];
+    pthread_t loop;
+    assert_non_null(mkdtemp(dir));
+    snprintf(fifo, sizeof(fifo), "%s/fifo", dir);
+    assert_int_equal(mkfifo(fifo, 0600), 0);
+    sem_init(&go_on, 0, 0);
+    assert_int_equal(pthread_create(&loop, NULL, stand_still, fifo), 0);
+    assert_true(becomes_missing(true));
+    sem_post(&go_on);
+    bool is_excused = becomes_missing(false);
+    close(open(fifo, O_WRONLY | O_CLOEXEC));
+    unlink(fifo);
+    rmdir(dir);
+    assert_true(is_excused);
+    assert_true(becomes_missing(true));
+    sem_post(&go_on);
+    pthread_join(loop, NULL);
+    assert_false(sr_loop_heartbeat_is_missing(0));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_wait_for_the_disk_is_excused)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

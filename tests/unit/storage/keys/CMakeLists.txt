@@ -1,6 +1,0 @@
-strongroom_test(seal test_seal.c sr_keys)
-strongroom_test(keyring test_keyring.c sr_keys)
-strongroom_test(keycodec test_name_cipher.c sr_keys)
-strongroom_test(archive_key test_archive_key.c sr_keys)
-strongroom_test(evp test_evp.c sr_keys)
-strongroom_test(subject_table test_subject_table.c sr_keys)

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The two forms in which versions are stored.
+ */
+#include "tests/unit/storage/store_fixture.h"
+
+#include "storage/mvcc/lmdb/lmdb_format.h"
+#include "storage/mvcc/lmdb/record.h"
+
+static void assert_same(const struct sr_version *a, const struct sr_version *b)
+{
+    uint8_t packed[2][SR_HEADER_BYTES];
+    sr_header_pack(packed[0], a);
+    sr_header_pack(packed[1], b);
+    assert_memory_equal(packed[0], packed[1], SR_HEADER_BYTES);
+}
+
+static void check_header(struct sr_version version, bool is_short)
+{
+    uint8_t bytes[SR_ANY_HEADER_BYTES + 1] = {0};
+    struct sr_version got = {.mod_revision = version.mod_revision};
+    struct sr_bytes packed = {bytes, sr_header_pack_index(bytes, is_short, &version)};
+
+    assert_true(packed.size <= SR_ANY_HEADER_BYTES);
+    assert_int_equal(sr_header_unpack_index(packed, is_short, &got, NULL), SR_OK);
+    assert_same(&got, &version);
+    for (struct sr_bytes other = {bytes, 0}; other.size <= packed.size + 1; other.size++) {
+        assert_int_equal(sr_header_unpack_index(other, is_short, &got, NULL),
+                         other.size == packed.size ? SR_OK : SR_CORRUPT);
+    }
+    version.value_size = 1;
+    packed.size = 1 + sr_header_pack_record(bytes + 1, is_short, &version);
+    got = (struct sr_version){.mod_revision = version.mod_revision, .sub = version.sub};
+    assert_int_equal(sr_header_unpack_record(packed, is_short, &got, NULL), SR_OK);
+    assert_same(&got, &version);
+}
+
+static void headers_keep_their_extremes(void **state)
+{
+    static const struct sr_version versions[] = {
+        {.create_revision = 2, .mod_revision = 2, .version = 1},
+        {.mod_revision = INT64_MAX, .tombstone = true},
+        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 2, false, false},
+        {1, 129, 64, INT64_MIN, 128, 16384, false, false},
+        {2, 2, 1, 0, 0, 34, false, true},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
+        check_header(versions[i], false);
+        check_header(versions[i], true);
+    }
+}
+
+static uint32_t features_of(struct fixture *fixture)
+{
+    struct sr_lmdb *lmdb = &fixture->store->lmdb;
+    uint32_t features = 0;
+    uint32_t dek_id;
+    MDB_txn *txn;
+
+    assert_int_equal(mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn), 0);
+    assert_int_equal(sr_lmdb_format_check(lmdb, txn, &fixture->options, &features, &dek_id, NULL),
+                     SR_OK);
+    mdb_txn_abort(txn);
+    return features;
+}
+
+static void older_versions_are_shut_out_by_the_first_short_record(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    fixture_init(&fixture);
+    fixture_open(&fixture);
+    fixture_put(&fixture, "key", "long");
+    fixture_flush(&fixture);
+    assert_int_equal(features_of(&fixture), 0);
+    fixture.store->lmdb.may_shorten = true;
+    fixture_put(&fixture, "key", "short");
+    fixture_flush(&fixture);
+    fixture_reopen(&fixture);
+    assert_int_equal(features_of(&fixture), SR_STORE_SHORT);
+    assert_string_equal(fixture_get(&fixture, "key", 2), "long");
+    assert_string_equal(fixture_get(&fixture, "key", 3), "short");
+    fixture_close(&fixture);
+}
+
+/* New keys of @key_bytes with values of 256 bytes: in random order, or ascending if @seed is NULL.
+ */
+static void add_keys(struct fixture *fixture, int count, int key_bytes, uint64_t *seed)
+{
+    static const uint8_t value[256];
+    char key[SR_SHORT_NAME_BYTES_MAX + 1];
+
+    for (int i = 0; i < count; i++) {
+        int64_t revision = fixture->store->apply.revision + 1;
+        struct sr_version version = {revision, revision, 1, .value_size = sizeof(value)};
+        (void)snprintf(key, sizeof(key), "%-*llu", key_bytes,
+                       (unsigned long long)(seed != NULL ? fixture_random(seed)
+                                                         : 1000000u + (uint64_t)revision));
+        sr_writer_add(fixture->store, sr_bytes_of(key), (struct sr_bytes){value, sizeof(value)},
+                      &version);
+        fixture_publish(fixture);
+    }
+    fixture_flush(fixture);
+}
+
+static int64_t table_bytes(struct sr_lmdb *lmdb)
+{
+    const MDB_dbi tables[] = {lmdb->meta, lmdb->epoch, lmdb->idx, lmdb->log, lmdb->request};
+    size_t pages = 0;
+    MDB_txn *txn;
+    assert_int_equal(mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn), 0);
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+        MDB_stat stat;
+        assert_int_equal(mdb_stat(txn, tables[i], &stat), 0);
+        pages += stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages;
+    }
+    mdb_txn_abort(txn);
+    return (int64_t)(pages * lmdb->page_bytes);
+}
+
+static int64_t bytes_a_key(uint64_t *seed)
+{
+    struct fixture fixture;
+    fixture_init(&fixture);
+    fixture.options.index_buffer_entries_max = 4000;
+    fixture_open(&fixture);
+    fixture.store->lmdb.may_shorten = true;
+    fixture_put(&fixture, "z", "so that no name is the last");
+    for (int i = 0; i < 20; i++) {
+        add_keys(&fixture, 500, 24, seed);
+    }
+    assert_int_equal(sr_store_drain_index_buffer(fixture.store, NULL), SR_OK);
+    int64_t bytes = table_bytes(&fixture.store->lmdb);
+    fixture_close(&fixture);
+    return bytes / 10000;
+}
+
+static void a_key_of_280_bytes_takes_less_than_530(void **state)
+{
+    uint64_t seed = 1;
+    (void)state;
+    assert_in_range(bytes_a_key(&seed), 280, 529);
+    assert_in_range(bytes_a_key(NULL), 280, 490);
+}
+
+/* Long names make many leaves. A slice then takes fewer headers than a memtable brings. */
+static void a_large_index_keeps_up_between_flushes(void **state)
+{
+    struct fixture fixture;
+    uint64_t seed = 1;
+    (void)state;
+    fixture_init(&fixture);
+    fixture.options.index_buffer_entries_max = 8000;
+    fixture_open(&fixture);
+    add_keys(&fixture, 24000, SR_SHORT_NAME_BYTES_MAX, &seed);
+    assert_int_equal(sr_store_drain_index_buffer(fixture.store, NULL), SR_OK);
+    for (int i = 0; i < 4; i++) {
+        add_keys(&fixture, 4000, SR_SHORT_NAME_BYTES_MAX, &seed);
+        while (sr_store_has_work(fixture.store)) {
+            assert_int_equal(sr_store_flush(fixture.store, NULL), SR_OK);
+        }
+        assert_false(sr_index_buffer_is_full(fixture.store));
+    }
+    fixture_close(&fixture);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(headers_keep_their_extremes),
+        cmocka_unit_test(older_versions_are_shut_out_by_the_first_short_record),
+        cmocka_unit_test(a_key_of_280_bytes_takes_less_than_530),
+        cmocka_unit_test(a_large_index_keeps_up_between_flushes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

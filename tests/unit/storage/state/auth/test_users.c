@@ -1,0 +1,475 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Users, roles and sessions in the replicated state: what each change does and refuses, whom a
+ * command is refused for at its place in the log, and that all of it survives restarts, snapshots
+ * and backups, but for the sessions, which stay in their cluster.
+ */
+#include "tests/unit/storage/user_commands.h"
+
+#include "proto/limits.h"
+#include "storage/mvcc/system_record.h"
+#include "storage/snapshot/snapshot.h"
+
+enum { READ, WRITE, READWRITE };
+
+static struct sr_access *access_of(struct fixture *fixture)
+{
+    static struct sr_access *access;
+    sr_access_free(access);
+    access = sr_access_new();
+    if (fixture == NULL) {
+        sr_access_free(access);
+        access = NULL;
+        return NULL;
+    }
+    (void)sr_access_refresh(access, fixture->store);
+    return access;
+}
+
+static int teardown(void **state)
+{
+    (void)access_of(NULL);
+    return commands_teardown(state);
+}
+
+/* root, and "anna" with the role "care", which may read and write "a" up to "c". Enabled. */
+static void configure(struct fixture *fixture)
+{
+    applied(fixture, add_user("root", "hash"));
+    applied(fixture, grant_role("root", "root"));
+    applied(fixture, add_user("anna", "hash"));
+    applied(fixture, add_role("care"));
+    applied(fixture, grant_permission("care", READWRITE, "a", "c"));
+    applied(fixture, grant_role("anna", "care"));
+    applied(fixture, enable_auth());
+}
+
+/* ---- Users and roles ---- */
+
+static void changes_are_checked_as_in_etcd(void **state)
+{
+    struct fixture *fixture = *state;
+    apply_fails(fixture, enable_auth(), SR_API_ROOT_USER_NOT_FOUND);
+    apply_fails(fixture, add_user("", "h"), SR_API_USER_EMPTY);
+    applied(fixture, add_user("root", "h"));
+    apply_fails(fixture, add_user("root", "h"), SR_API_USER_EXISTS);
+    apply_fails(fixture, enable_auth(), SR_API_ROOT_ROLE_NOT_FOUND);
+    apply_fails(fixture, grant_role("nobody", "root"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, grant_role("root", "care"), SR_API_ROLE_NOT_FOUND);
+    applied(fixture, grant_role("root", "root")); /* this role need not exist */
+    apply_fails(fixture, revoke_role("root", "care"), SR_API_ROLE_NOT_GRANTED);
+    apply_fails(fixture, revoke_role("nobody", "care"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, set_password("nobody", "h"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, delete_user("nobody"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, add_role(""), SR_API_ROLE_EMPTY);
+    applied(fixture, add_role("care"));
+    apply_fails(fixture, add_role("care"), SR_API_ROLE_EXISTS);
+    apply_fails(fixture, delete_role("none"), SR_API_ROLE_NOT_FOUND);
+    apply_fails(fixture, grant_permission("none", READ, "a", ""), SR_API_ROLE_NOT_FOUND);
+    apply_fails(fixture, grant_permission("care", READ, "", ""), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, grant_permission("care", READ, "b", "a"), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, grant_permission("care", 3, "a", "b"), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, revoke_permission("care", "a", ""), SR_API_PERMISSION_NOT_GRANTED);
+    applied(fixture, enable_auth());
+    applied(fixture, as("root", enable_auth()));
+    apply_fails(fixture, as("root", delete_user("root")), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, as("root", delete_role("root")), SR_API_INVALID_AUTH_MANAGEMENT);
+    apply_fails(fixture, as("root", revoke_role("root", "root")), SR_API_INVALID_AUTH_MANAGEMENT);
+    applied(fixture, as("root", disable_auth()));
+    applied(fixture, disable_auth());
+    applied(fixture, delete_user("root"));
+}
+
+static uint64_t revision_of(struct fixture *fixture)
+{
+    return sr_access_auth_state(access_of(fixture))->revision;
+}
+
+static void the_auth_revision_counts_what_etcd_counts(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_int_equal(revision_of(fixture), 1);
+    applied(fixture, add_user("root", "h"));
+    assert_int_equal(revision_of(fixture), 2);
+    applied(fixture, grant_role("root", "root"));
+    applied(fixture, grant_role("root", "root")); /* no change */
+    assert_int_equal(revision_of(fixture), 3);
+    applied(fixture, enable_auth());
+    assert_int_equal(revision_of(fixture), 3);
+    applied(fixture, set_rules(3, 1000));
+    assert_int_equal(revision_of(fixture), 3);
+    applied(fixture, as("root", disable_auth()));
+    assert_int_equal(revision_of(fixture), 4);
+    assert_int_equal(sr_store_revision(fixture->store), 1); /* of the keys: as it was */
+}
+
+static void a_deleted_role_is_nobodys(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    applied(fixture, as("root", delete_role("care")));
+    applied(fixture, as("root", add_role("care")));
+    assert_int_equal(sr_access_user(access_of(fixture), "anna")->n_roles, 0);
+}
+
+static void permissions_are_replaced_and_taken_one_by_one(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, add_role("r"));
+    applied(fixture, grant_permission("r", READ, "b", ""));
+    applied(fixture, grant_permission("r", READ, "a", "z"));
+    applied(fixture, grant_permission("r", READ, "a", ""));
+    applied(fixture, grant_permission("r", WRITE, "a", "z"));
+    const Strongroom__Role *role = sr_access_role(access_of(fixture), "r");
+    assert_int_equal(role->n_permissions, 3);
+    assert_int_equal(role->permissions[0]->range_end.len, 0);
+    assert_int_equal(role->permissions[1]->permtype, WRITE);
+    assert_int_equal(role->permissions[2]->key.data[0], 'b');
+    apply_fails(fixture, revoke_permission("r", "a", "y"), SR_API_PERMISSION_NOT_GRANTED);
+    applied(fixture, revoke_permission("r", "a", "z"));
+    assert_int_equal(sr_access_role(access_of(fixture), "r")->n_permissions, 2);
+}
+
+/* The record fits into the first chunk of a snapshot, whatever happens. */
+static void all_users_together_are_bounded(void **state)
+{
+    struct fixture *fixture = *state;
+    char name[SR_USER_NAME_BYTES_MAX + 2] = {0};
+    memset(name, 'x', SR_USER_NAME_BYTES_MAX + 1);
+    apply_fails(fixture, add_user(name, ""), SR_API_USER_NAME_TOO_LONG);
+    apply_fails(fixture, add_role(name), SR_API_USER_NAME_TOO_LONG);
+    char *key = commands_alloc(200001);
+    memset(key, 'k', 200000);
+    applied(fixture, add_role("r"));
+    for (int i = 0; i < 3; i++) {
+        key[0]++;
+        applied(fixture, grant_permission("r", READ, key, ""));
+    }
+    key[0]++;
+    apply_fails(fixture, grant_permission("r", READ, key, ""), SR_API_USERS_FULL);
+    assert_int_equal(sr_access_role(access_of(fixture), "r")->n_permissions, 3);
+    applied(fixture, delete_role("r"));
+}
+
+/* ---- Who may have a command applied ---- */
+
+static void commands_are_refused_where_they_are_in_the_log(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, put_text("a", "1"));
+    configure(fixture);
+    apply_fails(fixture, put_text("a", "2"), SR_API_USER_EMPTY); /* proposed before */
+    apply_fails(fixture, as("", put_text("a", "2")), SR_API_USER_EMPTY);
+    apply_fails(fixture, as("nobody", put_text("a", "2")), SR_API_INVALID_TOKEN);
+    applied(fixture, as("anna", put_text("a", "2")));
+    apply_fails(fixture, as("anna", put_text("c", "2")), SR_API_PERMISSION_DENIED);
+    applied(fixture, as("root", put_text("c", "2")));
+    apply_fails(fixture, as("anna", compact(2)), SR_API_PERMISSION_DENIED);
+    apply_fails(fixture, as("anna", add_role("mine")), SR_API_PERMISSION_DENIED);
+    apply_fails(fixture, add_role("mine"), SR_API_USER_EMPTY);
+    /* In one entry: the permission counts up to the command that takes it. */
+    struct sr_buf batch = {0};
+    struct sr_err err = {0};
+    batch_add(&batch, as("anna", put_text("b", "1")));
+    batch_add(&batch, as("root", revoke_permission("care", "a", "c")));
+    batch_add(&batch, as("anna", put_text("b", "2")));
+    fixture_ok(apply_batch(fixture, &batch, &err), &err);
+    sr_buf_close(&batch);
+    assert_int_equal(outcomes.list[0].error, SR_API_NONE);
+    assert_int_equal(outcomes.list[1].error, SR_API_NONE);
+    assert_int_equal(outcomes.list[2].error, SR_API_PERMISSION_DENIED);
+    assert_string_equal(fixture_get(fixture, "b", INT64_MAX), "1");
+}
+
+/* Its first answer may tell what the user must not read any more. */
+static void a_repeated_request_is_refused_too(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    applied(fixture, as("anna", with_id(put_text("a", "1"), 7)));
+    applied(fixture, as("anna", with_id(put_text("a", "1"), 7)));
+    applied(fixture, as("root", revoke_role("anna", "care")));
+    apply_fails(fixture, as("anna", with_id(put_text("a", "1"), 7)), SR_API_PERMISSION_DENIED);
+}
+
+static void another_password_ends_what_is_on_its_way(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
+    Strongroom__Command *before = as("anna", put_text("a", "1"));
+    before->user->password_revision = since;
+    applied(fixture, before);
+    applied(fixture, as("root", set_password("anna", "other")));
+    before = as("anna", put_text("a", "2"));
+    before->user->password_revision = since;
+    apply_fails(fixture, before, SR_API_INVALID_TOKEN);
+    applied(fixture, as("anna", put_text("a", "2"))); /* by certificate */
+}
+
+static void administrators_need_no_role_for_the_cluster(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    applied(fixture, as("root", put_text("a", "1")));
+    Strongroom__Command *command = as("", compact(2));
+    apply_fails(fixture, command, SR_API_USER_EMPTY);
+    command = as("", compact(2));
+    command->user->administrator = true;
+    applied(fixture, command);
+    command = as("", put_text("a", "1"));
+    command->user->administrator = true;
+    apply_fails(fixture, command, SR_API_USER_EMPTY);
+    command = as("", add_user("me", "h"));
+    command->user->administrator = true;
+    apply_fails(fixture, command, SR_API_USER_EMPTY);
+}
+
+/* All parts of a transaction count, in whichever branch and however deep. */
+static void transactions_are_checked_whole(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    applied(fixture, as("root", grant_permission("care", READ, "r", "")));
+    applied(fixture, as("root", grant_permission("care", WRITE, "w", "")));
+    Etcdserverpb__RequestOp *read = op_range(range_request("r", ""));
+    Etcdserverpb__RequestOp *write = op_put(put_request("w", ""));
+    Etcdserverpb__RequestOp *bad_read = op_range(range_request("w", ""));
+    Etcdserverpb__RequestOp *bad_write = op_put(put_request("r", ""));
+    const int equal = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
+    applied(fixture, as("anna", txn(otherwise(then(txn_request(), write), read))));
+    applied(fixture,
+            as("anna", txn(when(then(txn_request(), write), compare_value("r", equal, "")))));
+    Etcdserverpb__PutRequest *peeks = put_request("w", "");
+    peeks->prev_kv = true;
+    Etcdserverpb__DeleteRangeRequest *deletes = delete_request("w", "");
+    applied(fixture, as("anna", del(deletes)));
+    deletes = delete_request("w", "");
+    deletes->prev_kv = true;
+    Etcdserverpb__TxnRequest *const refused[] = {
+        then(txn_request(), bad_write),
+        otherwise(txn_request(), bad_write),
+        otherwise(then(txn_request(), write), bad_read),
+        then(txn_request(), op_txn(then(txn_request(), bad_write))),
+        otherwise(txn_request(), op_txn(otherwise(txn_request(), bad_write))),
+        when(then(txn_request(), write), compare_value("w", equal, "")),
+        when(then(txn_request(), write), compare_new("a", "x", 0, equal)),
+        then(txn_request(), op_txn(when(txn_request(), compare_value("w", equal, "")))),
+        then(txn_request(), op_put(peeks)),
+        then(txn_request(), op_delete(deletes)),
+        then(txn_request(), op_delete(delete_request("w", "x"))),
+    };
+    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+        apply_fails(fixture, as("anna", txn(refused[i])), SR_API_PERMISSION_DENIED);
+    }
+}
+
+/* ---- Sessions ---- */
+
+static struct sr_user_session *session_of(struct fixture *fixture, uint64_t token)
+{
+    uint8_t hash[SR_SESSION_TOKEN_BYTES] = {0};
+    memcpy(hash, &token, sizeof(token));
+    return sr_access_session(access_of(fixture), hash);
+}
+
+static void a_login_makes_a_session(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
+    apply_fails(fixture, log_in("anna", since + 1, 1), SR_API_AUTHENTICATION_FAILED);
+    apply_fails(fixture, log_in("nobody", since, 1), SR_API_AUTHENTICATION_FAILED);
+    applied(fixture, at(5000, log_in("anna", since, 1)));
+    applied(fixture, at(6000, log_in("anna", since, 2)));
+    assert_string_equal(session_of(fixture, 1)->record->user, "anna");
+    assert_int_equal(session_of(fixture, 1)->used_ms, 5000);
+    assert_null(session_of(fixture, 3));
+    applied(fixture, use_session(1, 9000));
+    applied(fixture, use_session(1, 7000)); /* another node's, earlier */
+    applied(fixture, use_session(99, 9000));
+    assert_int_equal(session_of(fixture, 1)->used_ms, 9000);
+    assert_int_equal(session_of(fixture, 2)->used_ms, 6000);
+    applied(fixture, as("root", set_password("anna", "other")));
+    assert_null(session_of(fixture, 1));
+    since = sr_access_user(access_of(fixture), "anna")->password_revision;
+    applied(fixture, log_in("anna", since, 3));
+    applied(fixture, as("root", disable_auth()));
+    assert_null(session_of(fixture, 3));
+    apply_fails(fixture, log_in("anna", since, 4), SR_API_AUTH_NOT_ENABLED);
+}
+
+static void the_oldest_sessions_make_room(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    uint64_t anna = sr_access_user(access_of(fixture), "anna")->password_revision;
+    uint64_t root = sr_access_user(access_of(fixture), "root")->password_revision;
+    applied(fixture, log_in("root", root, 1000000));
+    for (uint64_t i = 0; i <= SR_SESSIONS_PER_USER_MAX; i++) {
+        applied(fixture, log_in("anna", anna, i));
+    }
+    assert_null(session_of(fixture, 0));
+    assert_non_null(session_of(fixture, 1));
+    assert_non_null(session_of(fixture, 1000000));
+}
+
+/* A day after its end, so that one wrong clock does not end everybody's. */
+static void sessions_that_are_long_over_are_forgotten(void **state)
+{
+    struct fixture *fixture = *state;
+    const uint64_t day_ms = 86400000;
+    configure(fixture);
+    applied(fixture, set_rules(0, 0));
+    uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
+    applied(fixture, at(1000, log_in("anna", since, 1)));
+    applied(fixture, at(day_ms, log_in("anna", since, 2)));
+    assert_non_null(session_of(fixture, 1));
+    applied(fixture, at(1000 + day_ms + 900001, log_in("anna", since, 3)));
+    assert_null(session_of(fixture, 1));
+    assert_non_null(session_of(fixture, 2));
+}
+
+static void wrong_passwords_lock_a_user_out(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    applied(fixture, at(1000, fail_login("anna")));
+    assert_false(sr_access_has_failed(access_of(fixture), "anna")); /* there are no rules yet */
+    applied(fixture, set_rules(3, 10000));
+    applied(fixture, at(1000, fail_login("nobody")));
+    assert_false(sr_access_has_failed(access_of(fixture), "nobody"));
+    applied(fixture, at(1000, fail_login("anna")));
+    applied(fixture, at(2000, fail_login("anna")));
+    assert_false(sr_access_is_locked(access_of(fixture), "anna", 2000));
+    applied(fixture, at(3000, fail_login("anna")));
+    assert_true(sr_access_is_locked(access_of(fixture), "anna", 3000));
+    applied(fixture, at(9000, fail_login("anna"))); /* does not prolong it */
+    assert_true(sr_access_is_locked(access_of(fixture), "anna", 13000));
+    assert_false(sr_access_is_locked(access_of(fixture), "anna", 13001));
+    applied(fixture, at(14000, fail_login("anna"))); /* counts anew */
+    assert_false(sr_access_is_locked(access_of(fixture), "anna", 14000));
+    applied(fixture, at(14000, fail_login("anna")));
+    applied(fixture, at(14000, fail_login("anna")));
+    assert_true(sr_access_is_locked(access_of(fixture), "anna", 14000));
+    apply_fails(fixture, as("anna", unlock_user("anna")), SR_API_PERMISSION_DENIED);
+    applied(fixture, as("root", unlock_user("anna")));
+    assert_false(sr_access_has_failed(access_of(fixture), "anna"));
+    applied(fixture, at(15000, fail_login("anna")));
+    applied(fixture,
+            log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
+    assert_false(sr_access_has_failed(access_of(fixture), "anna"));
+}
+
+/* ---- Life ---- */
+
+static void all_of_it_survives_a_restart(void **state)
+{
+    struct fixture *fixture = *state;
+    uint8_t before[32];
+    uint8_t after[32];
+    int64_t revision = 0;
+    uint64_t index = 0;
+    configure(fixture);
+    applied(fixture,
+            log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
+    sr_store_state_hash(fixture->store, before, &revision, &index);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    sr_store_state_hash(fixture->store, after, &revision, &index);
+    assert_memory_equal(before, after, sizeof(before));
+    assert_non_null(session_of(fixture, 1));
+    applied(fixture, as("anna", put_text("a", "1")));
+    apply_fails(fixture, as("anna", put_text("x", "1")), SR_API_PERMISSION_DENIED);
+}
+
+/* Whether the first chunk of what @reader reads has @needle. Parts are there. */
+static bool first_chunk_has(struct sr_snapshot_reader *reader, struct sr_bytes needle)
+{
+    struct sr_snapshot_chunk chunk;
+    struct sr_err err = {0};
+    fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
+    bool found = memmem(chunk.data.data, chunk.data.size, needle.data, needle.size) != NULL;
+    sr_snapshot_reader_close(reader);
+    return found;
+}
+
+/* Another member gets both. Whoever restores a backup has the users, and they log in again. */
+static void backups_have_users_but_no_sessions(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_err err = {0};
+    uint64_t token = UINT64_C(0x1122334455667788);
+    struct sr_bytes hash = {(const uint8_t *)&token, sizeof(token)};
+    configure(fixture);
+    applied(fixture,
+            log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, token));
+    fixture_flush(fixture);
+    fixture_ok(sr_snapshot_reader_open(fixture->store, &reader, &err), &err);
+    assert_true(first_chunk_has(reader, hash));
+    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err),
+               &err);
+    assert_false(first_chunk_has(reader, hash));
+    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err),
+               &err);
+    assert_true(first_chunk_has(reader, sr_bytes_of("anna")));
+}
+
+/* The same commands give the same state hash on two nodes, whatever their clocks say. */
+static void two_nodes_come_to_the_same(void **state)
+{
+    struct fixture *fixture = *state;
+    struct fixture other;
+    uint8_t hashes[2][32];
+    int64_t revision = 0;
+    uint64_t index = 0;
+    fixture_init(&other);
+    fixture_open(&other);
+    struct fixture *both[] = {fixture, &other};
+    for (size_t i = 0; i < 2; i++) {
+        configure(both[i]);
+        uint64_t since = sr_access_user(access_of(both[i]), "anna")->password_revision;
+        applied(both[i], at(1, set_rules(3, 1000)));
+        applied(both[i], at(2, log_in("anna", since, 1)));
+        applied(both[i], at(3, use_session(1, 9)));
+        applied(both[i], at(4, fail_login("anna")));
+        apply_fails(both[i], at(5, as("anna", put_text("x", "1"))), SR_API_PERMISSION_DENIED);
+        applied(both[i], at(6, as("anna", put_text("a", "1"))));
+        if (i == 0) {
+            fixture_flush(both[i]); /* when that happens is up to each node */
+        }
+        sr_store_state_hash(both[i]->store, hashes[i], &revision, &index);
+    }
+    assert_memory_equal(hashes[0], hashes[1], sizeof(hashes[0]));
+    applied(&other, at(7, fail_login("anna")));
+    sr_store_state_hash(other.store, hashes[1], &revision, &index);
+    assert_memory_not_equal(hashes[0], hashes[1], sizeof(hashes[0]));
+    fixture_close(&other);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, commands_setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(changes_are_checked_as_in_etcd),
+        TEST(the_auth_revision_counts_what_etcd_counts),
+        TEST(a_deleted_role_is_nobodys),
+        TEST(permissions_are_replaced_and_taken_one_by_one),
+        TEST(all_users_together_are_bounded),
+        TEST(commands_are_refused_where_they_are_in_the_log),
+        TEST(a_repeated_request_is_refused_too),
+        TEST(another_password_ends_what_is_on_its_way),
+        TEST(administrators_need_no_role_for_the_cluster),
+        TEST(transactions_are_checked_whole),
+        TEST(a_login_makes_a_session),
+        TEST(the_oldest_sessions_make_room),
+        TEST(sessions_that_are_long_over_are_forgotten),
+        TEST(wrong_passwords_lock_a_user_out),
+        TEST(all_of_it_survives_a_restart),
+        TEST(backups_have_users_but_no_sessions),
+        TEST(two_nodes_come_to_the_same),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

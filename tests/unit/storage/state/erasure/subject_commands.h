@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Commands for tests of subjects, and a fixture whose pattern covers the subjects below p/.
+ */
+#ifndef SR_TESTS_UNIT_STORAGE_STATE_ERASURE_SUBJECT_COMMANDS_H
+#define SR_TESTS_UNIT_STORAGE_STATE_ERASURE_SUBJECT_COMMANDS_H
+
+#include "base/tree.h"
+#include "proto/command.h"
+#include "storage/state/erasure/subject_command.h"
+#include "tests/unit/storage/commands.h"
+
+static inline Strongroom__Command *erasure(Strongroom__ErasureChange__ChangeCase kind)
+{
+    Strongroom__Command *command = command_new();
+    command->operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
+    command->erasure = commands_alloc(sizeof(*command->erasure));
+    strongroom__erasure_change__init(command->erasure);
+    command->erasure->change_case = kind;
+    return command;
+}
+
+static inline Strongroom__Command *configure(const char *pattern)
+{
+    Strongroom__Command *command = erasure(STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE);
+    Strongroom__ErasureConfigure *wanted = commands_alloc(sizeof(*wanted));
+    strongroom__erasure_configure__init(wanted);
+    wanted->patterns = list_add(NULL, &wanted->n_patterns, data_of(pattern).data);
+    wanted->random = data_of((const char *)fixture_master_key);
+    command->erasure->configure = wanted;
+    return command;
+}
+
+static inline Strongroom__Command *erase(const char *subject)
+{
+    Strongroom__Command *command = erasure(STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE);
+    Strongroom__ErasureErase *wanted = commands_alloc(sizeof(*wanted));
+    strongroom__erasure_erase__init(wanted);
+    wanted->subject = data_of(subject);
+    wanted->reason = command->actor;
+    wanted->random = data_of((const char *)fixture_master_key);
+    command->erasure->erase = wanted;
+    return command;
+}
+
+/* @command as a node would propose it now. */
+static inline const Strongroom__Command *sealed(struct fixture *fixture,
+                                                Strongroom__Command *command)
+{
+    struct sr_subject_encryptor *sealer = sr_subject_encryptor_new(fixture->store);
+    struct sr_buf packed = {0};
+    struct sr_err err = {0};
+    assert_int_equal(sr_subject_command_encrypt(sealer, command, NULL, 0), SR_API_NONE);
+    assert_int_equal(sr_command_pack(command, &packed), SR_API_NONE);
+    uint8_t *kept = memcpy(commands_alloc(packed.size), packed.data, packed.size);
+    const Strongroom__Command *copy =
+        sr_command_unpack(&commands_arena, (struct sr_bytes){kept, packed.size}, &err);
+    sr_buf_close(&packed);
+    sr_subject_encryptor_free(sealer);
+    return copy;
+}
+
+static inline Strongroom__Command *swap(const char *key, const char *expected, const char *other)
+{
+    return txn(then(when(txn_request(), compare_value(key, 0, expected)),
+                    op_put(put_request(other, "swapped"))));
+}
+
+/* One revision with the subjects from @first on. */
+static inline void put_subjects(struct fixture *fixture, unsigned first, unsigned count)
+{
+    Etcdserverpb__TxnRequest *request = txn_request();
+    for (unsigned i = first; i < first + count; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof(key), "p/%u/", i);
+        then(request, op_put(put_request(key, "v")));
+    }
+    applied(fixture, sealed(fixture, txn(request)));
+}
+
+static inline int setup(void **state)
+{
+    commands_setup(state);
+    applied(*state, configure("p/*/"));
+    return 0;
+}
+
+static inline int teardown(void **state)
+{
+    struct fixture *fixture = *state;
+    sr_store_close(fixture->store);
+    sr_keyring_close(fixture->keyring);
+    commands_reset();
+    return sr_tree_remove(fixture->dir, NULL);
+}
+
+#define subjects_test(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
+
+#endif

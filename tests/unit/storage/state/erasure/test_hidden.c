@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Subjects in the grace period of their erasure, and values that are older than their pattern.
+ */
+#include "storage/state/lease/lease_read.h"
+#include "storage/state/watch/events.h"
+#include "tests/unit/storage/state/erasure/subject_commands.h"
+
+/* A step of an erasure with a grace period of 100 ms, at the time @now_ms. */
+static Strongroom__Command *step(Strongroom__ErasureChange__ChangeCase kind, const char *subject,
+                                 uint64_t now_ms)
+{
+    Strongroom__Command *command = erase(subject);
+    command->erasure->change_case = kind;
+    command->erasure->erase->grace_period_ms = 100;
+    command->erasure->erase->checked_ms = now_ms;
+    return command;
+}
+
+#define hide(subject)            step(STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE, subject, 0)
+#define cancel(subject)          step(STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL, subject, 0)
+#define destroy(subject, now_ms) step(STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY, subject, now_ms)
+
+static size_t count_at(struct fixture *fixture, int64_t revision)
+{
+    Etcdserverpb__RangeRequest *request = range_request("p", "q");
+    request->revision = revision;
+    request->count_only = true;
+    return (size_t)read_range(fixture, request)->count;
+}
+
+/* The events from revision 1 on, as "+key@revision" for a put and "-key@revision" for a delete. */
+static const char *events(struct fixture *fixture)
+{
+    static char text[256];
+    struct sr_view *view = NULL;
+    struct sr_watch_event event;
+    struct sr_err err = {0};
+    size_t work = SIZE_MAX;
+    size_t size = 0;
+    fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+    struct sr_event_iter *feed = sr_event_iter_open(view, (struct sr_event_position){1, 0}, NULL);
+    while (sr_event_iter_next(feed, &work, &event, &err) == SR_OK) {
+        size += (size_t)snprintf(text + size, sizeof(text) - size, "%c%.*s@%d ",
+                                 event.is_delete ? '-' : '+', (int)event.key.size, event.key.data,
+                                 (int)event.revision);
+    }
+    sr_event_iter_close(feed);
+    sr_view_close(view);
+    return text;
+}
+
+static void test_a_hidden_subject_is_absent_until_it_is_canceled(void **state)
+{
+    struct fixture *fixture = *state;
+    put_subjects(fixture, 1, 3);
+    applied(fixture, sealed(fixture, put_text("p/10/", "v")));
+    assert_int_equal(applied(fixture, hide("p/3/")), 4);
+    assert_int_equal(applied(fixture, hide("p/1/")), 5);
+    assert_int_equal(applied(fixture, hide("p/1/")), 5);
+    for (int flushed = 0; flushed < 2; flushed++) {
+        assert_int_equal(count_at(fixture, 0), 2);
+        assert_int_equal(count_at(fixture, 2), 1);
+        assert_string_equal(events(fixture), "+p/2/@2 +p/10/@3 -p/3/@4 -p/1/@5 ");
+        applied(fixture, sealed(fixture, swap("p/1/", "v", "x")));
+        assert_false(txn_response()->succeeded);
+        apply_fails(fixture, sealed(fixture, put_text("p/1/new", "v")), SR_API_SUBJECT_HIDDEN);
+        fixture_flush(fixture);
+        fixture_reopen(fixture);
+    }
+    Etcdserverpb__DeleteRangeRequest *all = delete_request("p", "q");
+    all->prev_kv = true;
+    applied(fixture, del(all));
+    assert_int_equal(delete_response()->n_prev_kvs, 2);
+    applied(fixture, cancel("p/1/"));
+    assert_string_equal(events(fixture),
+                        "+p/1/@2 +p/2/@2 +p/10/@3 -p/3/@4 +p/1/@5 -p/10/@6 -p/2/@6 +p/1/@7 ");
+    applied(fixture, compact(7));
+    fixture_flush(fixture);
+    applied(fixture, cancel("p/3/"));
+    assert_string_equal(pair_of(fixture, "p/3/"), "p/3/=v 2/8/3");
+}
+
+static size_t lease_answer_size(struct fixture *fixture, int64_t id)
+{
+    struct sr_lease_read *read = sr_lease_read_new(id, true, 0);
+    struct sr_view *view = NULL;
+    struct sr_buf body = {0};
+    struct sr_err err = {0};
+    fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+    fixture_ok(sr_lease_read_step(read, view, SIZE_MAX, &err), &err);
+    sr_lease_read_pack(read, &body);
+    size_t size = body.size;
+    sr_buf_close(&body);
+    sr_view_close(view);
+    sr_lease_read_free(read);
+    return size;
+}
+
+static void test_a_lease_does_not_list_hidden_records_but_deletes_them(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, grant(1, 60));
+    size_t without_keys = lease_answer_size(fixture, 1);
+    applied(fixture, sealed(fixture, under_lease(put_text("p/1/leased", "v"), 1)));
+    assert_true(lease_answer_size(fixture, 1) > without_keys);
+    put_subjects(fixture, 1, 1);
+    applied(fixture, hide("p/1/"));
+    assert_int_equal(lease_answer_size(fixture, 1), without_keys);
+    applied(fixture, revoke_lease(1));
+    applied(fixture, cancel("p/1/"));
+    assert_int_equal(count_at(fixture, 0), 1);
+}
+
+static void test_a_key_is_not_destroyed_before_it_is_due(void **state)
+{
+    struct fixture *fixture = *state;
+    put_subjects(fixture, 1, 1);
+    apply_fails(fixture, destroy("p/1/", 100), SR_API_SUBJECT_NOT_HIDDEN);
+    applied(fixture, hide("p/1/"));
+    apply_fails(fixture, destroy("p/1/", 99), SR_API_ERASURE_INVALID);
+    applied(fixture, destroy("p/1/", 100));
+    apply_fails(fixture, cancel("p/1/"), SR_API_SUBJECT_NOT_HIDDEN);
+    assert_int_equal(count_at(fixture, 0) + count_at(fixture, 2) + count_at(fixture, 3), 0);
+}
+
+static void test_a_sorted_read_survives_a_request_between_its_slices(void **state)
+{
+    struct fixture *fixture = *state;
+    put_subjects(fixture, 1, 2);
+    for (int64_t revision = 0; revision <= 2; revision += 2) {
+        Etcdserverpb__RangeRequest *request = range_request("p", "q");
+        enum sr_api_error error = SR_API_NONE;
+        struct sr_err err = {0};
+        struct sr_buf body = {0};
+        request->revision = revision;
+        request->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+        struct sr_range *range = sr_range_new(request);
+        int status = SR_AGAIN;
+        for (int slice = 0; status == SR_AGAIN; slice++) {
+            struct sr_view *view = NULL;
+            fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+            status = sr_range_step(range, view, 1, &error, &err);
+            sr_view_close(view);
+            if (slice == 0) {
+                applied(fixture, hide("p/1/"));
+            }
+        }
+        fixture_ok(status, &err);
+        sr_range_pack(range, &body);
+        Etcdserverpb__RangeResponse *got =
+            unpack_response(&body, &etcdserverpb__range_response__descriptor);
+        assert_int_equal(got->n_kvs, 1);
+        assert_true(revision > 0 || got->count == 1);
+        sr_buf_close(&body);
+        sr_range_free(range);
+        applied(fixture, cancel("p/1/"));
+    }
+}
+
+static void test_only_a_subject_with_legacy_values_compacts_the_history(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, put_text("q/deleted/", "v"));
+    applied(fixture, del(delete_request("q/deleted/", "")));
+    applied(fixture, put_text("q/live/", "v"));
+    applied(fixture, configure("q/*/"));
+    applied(fixture, sealed(fixture, put_text("q/new/", "v")));
+    applied(fixture, erase("q/new/"));
+    assert_int_equal(sr_store_compact_revision(fixture->store), -1);
+    Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
+    assert_null(record->legacy); /* so no backup is listed */
+    sr_erasure_free(record);
+    const char *subjects[] = {"q/deleted/", "q/live/"};
+    for (size_t i = 0; i < 2; i++) {
+        applied(fixture, hide(subjects[i]));
+        int64_t revision = applied(fixture, destroy(subjects[i], 100));
+        assert_int_equal(sr_store_compact_revision(fixture->store), revision);
+        assert_false(sr_erasure_is_compacted(fixture->store, revision));
+        do {
+            fixture_flush(fixture);
+        } while (sr_store_has_work(fixture->store));
+        assert_true(sr_erasure_is_compacted(fixture->store, revision));
+    }
+}
+
+static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, put_text("q/1/", "legacy"));
+    applied(fixture, configure("q/*/"));
+    int64_t revision = applied(fixture, sealed(fixture, put_text("q/1/", "v")));
+    applied(fixture, compact(revision));
+    applied(fixture, erase("q/1/"));
+    assert_int_equal(sr_store_compact_revision(fixture->store), revision);
+    assert_false(sr_erasure_is_compacted(fixture->store, revision));
+    Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
+    assert_int_equal(record->last_compacted, record->erasures);
+    assert_int_equal(record->compacted_revision, revision);
+    sr_erasure_free(record);
+}
+
+static void test_requests_beyond_the_limits_change_nothing(void **state)
+{
+    enum { VALUE_BYTES = 1024 * 1024 };
+    struct fixture *fixture = *state;
+    char key[SR_KEY_BYTES_MAX + 1];
+    char *value = memset(sr_zalloc(VALUE_BYTES + 1), 'v', VALUE_BYTES);
+    for (size_t i = 0; i < SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES; i++) {
+        (void)snprintf(key, sizeof(key), "p/large/%zu", i);
+        applied(fixture, sealed(fixture, put_text(key, value)));
+        commands_reset();
+    }
+    sr_free(value);
+    apply_fails(fixture, hide("p/large/"), SR_API_SUBJECT_TOO_LARGE);
+    assert_int_equal(count_at(fixture, 0), SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES);
+    applied(fixture, del(delete_request("p/large/", "p/large0")));
+    applied(fixture, hide("p/large/"));
+
+    enum sr_api_error error = SR_API_NONE;
+    size_t count = 0;
+    for (; error == SR_API_NONE && count <= SR_HIDDEN_LIST_BYTES_MAX / 400; count++) {
+        (void)snprintf(key, sizeof(key), "p/%0400zu/", count);
+        error = apply(fixture, hide(key))->error;
+    }
+    assert_int_equal(error, SR_API_TOO_MANY_HIDDEN);
+    apply_fails(fixture, cancel(key), SR_API_SUBJECT_NOT_HIDDEN);
+    applied(fixture, cancel("p/large/"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        subjects_test(test_a_hidden_subject_is_absent_until_it_is_canceled),
+        subjects_test(test_a_lease_does_not_list_hidden_records_but_deletes_them),
+        subjects_test(test_a_key_is_not_destroyed_before_it_is_due),
+        subjects_test(test_a_sorted_read_survives_a_request_between_its_slices),
+        subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
+        subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
+        subjects_test(test_requests_beyond_the_limits_change_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
