@@ -5,8 +5,9 @@ import socket
 import ssl
 import struct
 import threading
+import urllib.request
 
-from position import listen, shake_hands
+from attack.position import listen, shake_hands
 
 # Of strongroom.Envelope, in proto/peer.proto.
 HELLO, FORWARD, MEMBERS = 1, 7, 15
@@ -145,3 +146,11 @@ def read(stream, size):
             raise ConnectionError("ended early")
         data += more
     return data
+
+
+def refused(node):
+    """How many messages of other members a node has refused."""
+    url = f"http://127.0.0.1:{node.admin_port}/metrics"
+    with urllib.request.urlopen(url, timeout=20) as page:
+        return next(int(line.split()[1]) for line in page.read().decode().splitlines()
+                    if line.startswith("strongroom_peer_refused_messages_total"))

@@ -3,7 +3,8 @@
 members are, and who may stop them."""
 
 import pytest
-from cluster import free_port, wait_for
+
+from harness.cluster import free_port, wait_for
 
 NOWHERE = "127.0.0.1:1"
 

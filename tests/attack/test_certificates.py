@@ -5,9 +5,10 @@ right, on any port, and the cluster does not notice."""
 import ssl
 
 import pytest
-from cluster import Pki
-from position import Issuer, listen, shake_hands
-from test_peer_port import hello, ids, say
+
+from attack.position import Issuer, listen, shake_hands
+from harness.cluster import Pki
+from harness.peer.wire import hello, ids, say
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0"
 HALF_A_FRAME = b"\0\0"  # a member would say hello: silence would end it, too, and late

@@ -6,9 +6,10 @@ nobody has raised the limit."""
 import contextlib
 
 import pytest
-from cluster import Cluster, wait_for
-from position import ALPN, FAR, Flood, dial, say_slowly
-from test_peer_port import hello
+
+from attack.position import ALPN, FAR, Flood, dial, say_slowly
+from harness.cluster import Cluster, wait_for
+from harness.peer.wire import hello
 
 HALF_A_HELLO = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"
 

@@ -2,11 +2,11 @@
 """A member that was taken over hands the leader what is no command. It must not get into the log,
 where every member would have to live with it."""
 
-import urllib.request
 
 import pytest
-from cluster import wait_for
-from member import forward, message, speak_as
+
+from attack.member import forward, message, refused, speak_as
+from harness.cluster import wait_for
 
 PUT = 6  # of strongroom.Command
 GARBAGE = {
@@ -16,14 +16,6 @@ GARBAGE = {
     "half an id": message({3: b"half", PUT: message({1: b"k"})}),
     "a newer field": message({PUT: message({1: b"k"}), 31: 1}),
 }
-
-
-def refused(node):
-    """How many messages of other members a node has refused."""
-    url = f"http://127.0.0.1:{node.admin_port}/metrics"
-    with urllib.request.urlopen(url, timeout=20) as page:
-        return next(int(line.split()[1]) for line in page.read().decode().splitlines()
-                    if line.startswith("strongroom_peer_refused_messages_total"))
 
 
 @pytest.fixture(scope="module")

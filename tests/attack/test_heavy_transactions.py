@@ -7,8 +7,9 @@ import time
 
 import grpc
 import pytest
-from bulk import EVERYTHING, first_op, full_node, put_op
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.bulk import EVERYTHING, first_op, full_node, put_op
 
 
 @pytest.fixture(scope="module")

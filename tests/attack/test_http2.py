@@ -6,11 +6,12 @@ import os
 import socket
 import ssl
 
-import http2
 import pytest
-from http2 import (CONTINUATION, END_HEADERS, END_STREAM, HEADERS, INITIAL_WINDOW_SIZE, PING,
-                   PREFACE, RST_STREAM, frame, settings)
-from position import listen, shake_hands
+
+from attack import http2
+from attack.http2 import (CONTINUATION, END_HEADERS, END_STREAM, HEADERS, INITIAL_WINDOW_SIZE, PING, PREFACE,
+                          RST_STREAM, frame, settings)
+from attack.position import listen, shake_hands
 
 RANGE = b"/etcdserverpb.KV/Range"
 MIB = 1 << 20

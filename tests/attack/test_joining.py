@@ -5,9 +5,10 @@ keeps none from others."""
 import threading
 
 import pytest
-from cluster import wait_for
-from test_join import REFUSAL, Asker, ask, is_taken, make_place
-from test_membership import wait_settled
+
+from harness.cluster import wait_for
+from harness.members import wait_settled
+from harness.peer.join import REFUSAL, Asker, ask, is_taken, make_place
 
 
 @pytest.fixture

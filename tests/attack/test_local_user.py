@@ -8,7 +8,8 @@ import subprocess
 import tempfile
 
 import pytest
-from cluster import Cluster
+
+from harness.cluster import Cluster
 
 NOBODY = 65534
 

@@ -6,10 +6,11 @@ import re
 import time
 
 import pytest
-from cluster import Cluster
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
-from hoarder import Hoarder
-from position import shake_hands
+
+from attack.hoarder import Hoarder
+from attack.position import shake_hands
+from harness.cluster import Cluster
 
 MIB = 1 << 20
 

@@ -2,9 +2,10 @@
 """An application whose name would end its line of the audit log, and begin another one."""
 
 import grpc
-from cluster import wait_for
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
-from position import Issuer
+
+from attack.position import Issuer
+from harness.cluster import wait_for
 
 NAME = 'billing"\nts=now level=info part=audit actor="admin'
 

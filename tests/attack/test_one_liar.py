@@ -5,9 +5,9 @@ import subprocess
 import zlib
 
 import pytest
-from cluster import PATIENCE_S, STRONGROOM, wait_for
-from member import MEMBERS, Impostor, forward, frame, message, speak_as
-from test_forward import refused
+
+from attack.member import MEMBERS, Impostor, forward, frame, message, refused, speak_as
+from harness.cluster import PATIENCE_S, STRONGROOM, wait_for
 
 REMOVED = 1  # of Hello.Refusal
 

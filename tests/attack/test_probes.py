@@ -5,7 +5,8 @@ import http.client
 import time
 
 import pytest
-from position import Flood
+
+from attack.position import Flood
 
 HALF_A_REQUEST = b"GET /livez HTTP/1.1\r\nHost: x\r\nX-Slow: "
 

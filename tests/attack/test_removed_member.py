@@ -7,9 +7,10 @@ import json
 import subprocess
 
 import pytest
-from cluster import BUILD, wait_for
-from test_offsite import Shipping
-from test_restore import Shipped
+
+from harness.backup.local import Shipping
+from harness.backup.restore import Shipped
+from harness.cluster import BUILD, wait_for
 
 HEADER = 116  # SR_ARCHIVE_HEADER_BYTES; then a byte for whom, and the id of the cluster's key
 

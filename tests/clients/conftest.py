@@ -1,15 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
-import pathlib
-import sys
 
 import pytest
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from fixtures import (pytest_runtest_makereport, pytest_sessionstart,  # noqa: E402, F401
-                      pytest_terminal_summary)
-from cluster import Cluster  # noqa: E402
+from harness.cluster import Cluster
+from harness.fixtures import pytest_runtest_makereport  # noqa: F401
+from harness.fixtures import pytest_sessionstart  # noqa: F401
+from harness.fixtures import pytest_terminal_summary  # noqa: F401
 
 
 @pytest.fixture(scope="module")

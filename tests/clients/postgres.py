@@ -10,7 +10,7 @@ import signal
 import subprocess
 import urllib.request
 
-from cluster import free_port, to_yaml, wait_for
+from harness.cluster import free_port, to_yaml, wait_for
 
 BINARIES = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"))
 # The least that Patroni takes. Its rule: ttl >= loop_wait + 2 * retry_timeout.

@@ -8,8 +8,9 @@ import signal
 import urllib.request
 
 import pytest
-from cluster import STRONGROOM, STRONGROOMD, free_port, wait_for
-from dev_node import dev_node, run, running
+
+from harness.cluster import STRONGROOM, STRONGROOMD, free_port, wait_for
+from harness.dev_node import dev_node, run, running
 
 
 def is_gone(pid):

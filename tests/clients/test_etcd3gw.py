@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from cluster import wait_for
+from harness.cluster import wait_for
 
 etcd3gw = pytest.importorskip("etcd3gw.client")
 

@@ -8,7 +8,8 @@ import signal
 import subprocess
 
 import pytest
-from cluster import PATIENCE_S
+
+from harness.cluster import PATIENCE_S
 
 SUITES = {"3.4": "bookworm", "3.5": "trixie"}
 

@@ -10,8 +10,9 @@ import urllib.error
 import urllib.request
 
 import pytest
-from cluster import BUILD, PATIENCE_S, wait_for
-from dev_node import dev_node, run, running
+
+from harness.cluster import BUILD, PATIENCE_S, wait_for
+from harness.dev_node import dev_node, run, running
 
 EXAMPLES = BUILD / "client" / "examples"
 NOTE = {"carer": "Bo", "text": "Ate well.\nÇa va."}

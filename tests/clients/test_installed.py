@@ -4,9 +4,10 @@
 import re
 
 import pytest
-from cluster import BUILD, ROOT
-from dev_node import run
-from runbook import blocks_of
+
+from harness.cluster import BUILD, ROOT
+from harness.dev_node import run
+from harness.runbook import blocks_of
 
 TOUR = ROOT / "docs" / "client.md"
 [APP] = blocks_of(TOUR, "c")

@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-import postgres
-from cluster import wait_for
+from clients import postgres
+from harness.cluster import wait_for
 
 pytestmark = pytest.mark.skipif(postgres.why_not() is not None, reason=str(postgres.why_not()))
 

@@ -10,8 +10,9 @@ import urllib.parse
 
 import etcd3
 import pytest
-from cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
-from dev_node import run, running
+
+from harness.cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
+from harness.dev_node import run, running
 
 
 @pytest.fixture(scope="module")

@@ -6,7 +6,8 @@ import queue
 import etcd3
 import grpc
 import pytest
-from cluster import PATIENCE_S
+
+from harness.cluster import PATIENCE_S
 
 
 @pytest.fixture(params=range(3))

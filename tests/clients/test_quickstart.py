@@ -1,45 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """deploy/quickstart with the programs under test. tests/systems/run also has it install and build."""
 
-import contextlib
 import json
 import os
 import pathlib
 import re
-import socket
 import urllib.request
 
-import pytest
-from cluster import BUILD, ROOT, wait_for
-from dev_node import run
-from runbook import blocks_of
-
-QUICKSTART = ROOT / "deploy/quickstart"
-
-
-def is_free(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) != 0
-
-
-def reserve_ports(reservation):
-    """The first of 30 free ports, below those of free_port. The socket's name keeps other tests off them."""
-    for base in range(10500, 11000, 30):
-        with contextlib.suppress(OSError):
-            if all(map(is_free, range(base, base + 30))):
-                reservation.bind(f"\0strongroom-test-ports-{base}")
-                return base
-    raise AssertionError("no free ports")
-
-
-@pytest.fixture
-def place(tmp_path):
-    """The directory, the first port, and the options for both."""
-    directory = tmp_path / "it's here"
-    with socket.socket(socket.AF_UNIX) as reservation:
-        base = reserve_ports(reservation)
-        yield directory, base, ["--dir", directory, "--port-base", str(base), "--build", BUILD]
-        run(QUICKSTART, "down", "--dir", directory)
+from harness.cluster import ROOT, wait_for
+from harness.dev_node import run
+from harness.quickstart import place  # noqa: F401
+from harness.quickstart import QUICKSTART, is_free
+from harness.runbook import blocks_of
 
 
 def test_up_runs_the_whole_product(place):

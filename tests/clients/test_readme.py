@@ -7,10 +7,11 @@ import shutil
 import sys
 
 import pytest
-from cluster import BUILD, ROOT, STRONGROOM
-from dev_node import run
-from runbook import blocks_of
-from test_quickstart import place  # noqa: F401
+
+from harness.cluster import BUILD, ROOT, STRONGROOM
+from harness.dev_node import run
+from harness.quickstart import place  # noqa: F401
+from harness.runbook import blocks_of
 
 README = ROOT / "README.md"
 START, USE, TOUR, TESTS, BENCHMARK = blocks_of(README, "sh")

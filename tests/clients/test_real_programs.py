@@ -9,10 +9,13 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from cluster import PATIENCE_S, free_port, wait_for
-from conda import install
-from runbook import blocks
-from test_safe_defaults import Initialized, openssl, run, stack  # noqa: F401
+from harness.cluster import PATIENCE_S, free_port, wait_for
+from harness.conda import install
+from harness.initialized import Initialized  # noqa: F401
+from harness.initialized import openssl  # noqa: F401
+from harness.initialized import run  # noqa: F401
+from harness.initialized import stack  # noqa: F401
+from harness.runbook import blocks
 
 # The programs have a loopback port with a certificate of their own making.
 UNVERIFIED = ssl._create_unverified_context()  # pylint: disable=protected-access

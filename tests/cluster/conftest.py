@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-from fixtures import (cluster, one_node, pytest_runtest_makereport,  # noqa: F401
-                      pytest_sessionstart, pytest_terminal_summary, shared)
+from harness.fixtures import cluster  # noqa: F401
+from harness.fixtures import one_node  # noqa: F401
+from harness.fixtures import pytest_runtest_makereport  # noqa: F401
+from harness.fixtures import pytest_sessionstart  # noqa: F401
+from harness.fixtures import pytest_terminal_summary  # noqa: F401
+from harness.fixtures import shared  # noqa: F401
 
 # Files are run beside each other: what takes minutes begins first.
-LONGEST = ("linearizability", "zones", "offsite", "membership", "runbooks", "disk_full", "failures",
-           "patroni", "go_client", "differential", "image", "recover", "restore", "drill", "corruption", "mixed_levels",
+LONGEST = ("linearizability", "zones", "backup", "membership", "runbooks", "disk_full", "failures",
+           "patroni", "go_client", "differential", "snapshot", "recover", "restore", "restore_test", "corruption", "mixed_levels",
            "leases", "pauses", "memory", "identity", "library_chaos", "library_api", "library_failover")
 
 

@@ -3,17 +3,13 @@
 
 import contextlib
 import os
-import pathlib
 import shutil
 import subprocess
-import sys
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from cluster import ROOT  # noqa: E402
-from sandbox import CACHE, ENVIRONMENT, TOOLS, Sandbox  # noqa: E402
+from containers.sandbox import CACHE, ENVIRONMENT, TOOLS, Sandbox
+from harness.cluster import ROOT
 
 PACKAGES = ["kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "kubernetes-helm=4",
             "coredns", "docker-compose"]

@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 import time
 
-from cluster import ROOT, STRONGROOM
+from harness.cluster import ROOT, STRONGROOM
 
 CACHE = pathlib.Path(os.environ.get("STRONGROOM_ROOTS", "/var/cache/strongroom-roots"))
 TOOLS = CACHE / "kubernetes"

@@ -4,7 +4,8 @@
 import os
 
 import pytest
-from runbook import blocks
+
+from harness.runbook import blocks
 
 UP, COPY = blocks("containers")
 DOCKER = """export DOCKER_HOST=unix:///run/podman.sock; cd $SOURCE/deploy/container

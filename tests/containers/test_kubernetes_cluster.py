@@ -6,8 +6,9 @@ import shutil
 import subprocess
 
 import pytest
-from runbook import blocks
-from sandbox import HERE
+
+from containers.sandbox import HERE
+from harness.runbook import blocks
 
 KEYS, CERTIFICATES, INSTALL, ROLL, ADD, REMOVE, ISSUER = blocks("kubernetes")
 STATE, *RUNBOOKS = blocks("kubernetes-recovery")

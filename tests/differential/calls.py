@@ -7,7 +7,7 @@ have by then.
 
 import random
 
-import messages as m
+from harness import messages as m
 
 KEYS = [b"a", b"a\0", b"ab", b"b", b"b1", b"c", b"d", b"\xff"]
 ENDS = [b"\0", b"b", b"c", b"b\0", b"\xff", b"a"]

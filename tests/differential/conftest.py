@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-import pathlib
-import sys
 
-TESTS = pathlib.Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS / "cluster"), str(TESTS / "peers")]
 
-from fixtures import (pytest_runtest_makereport, pytest_sessionstart,  # noqa: E402, F401
-                      pytest_terminal_summary)
+from harness.fixtures import pytest_runtest_makereport  # noqa: F401
+from harness.fixtures import pytest_sessionstart  # noqa: F401
+from harness.fixtures import pytest_terminal_summary  # noqa: F401

@@ -8,9 +8,10 @@ import ssl
 import subprocess
 
 import grpc
-import messages as m
-from cluster import Cluster, free_port, wait_for
-from gateway import PATHS, Gateway
+
+from differential.gateway import PATHS, Gateway
+from harness import messages as m
+from harness.cluster import Cluster, free_port, wait_for
 
 # Method: its service, and what it answers.
 METHODS = {

@@ -4,14 +4,15 @@ older ones have holes."""
 
 import os
 
-import messages as m
 import pytest
-from calls import bind
-from programs import program
-from servers import Etcd, Pair, Strongroom
-from shrink import shrink
-from test_differential import MEANT, comparable
-from users import PASSWORDS, UserCalls
+
+from differential.calls import bind
+from differential.differences import MEANT, comparable
+from differential.servers import Etcd, Pair, Strongroom
+from differential.shrink import shrink
+from differential.users import PASSWORDS, UserCalls
+from harness import messages as m
+from harness.go import program
 
 SEQUENCES = 500 if os.environ.get("STRONGROOM_SOAK") else 10
 CALLS = 40

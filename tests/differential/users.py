@@ -2,8 +2,8 @@
 """Random sequences of calls by users, and of changes to what they may do. An element is who asks,
 the method, and the request."""
 
-import messages as m
-from calls import Calls
+from differential.calls import Calls
+from harness import messages as m
 
 USERS = ["ann", "bob", "root"]
 ROLES = ["one", "two", "root"]

@@ -154,7 +154,7 @@ static void count_append(void *arg, const struct strongroom_result *result)
     counts[result->code != STRONGROOM_OK]++;
 }
 
-/* tests/cluster/test_library_api.py counts the transactions. */
+/* tests/cluster/clients/test_library_api.py counts the transactions. */
 TEST(asynchronous_appends_to_one_journal_take_turns)
 {
     static atomic_int counts[2]; /* successes, failures */

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """These tests use the clusters of tests/cluster."""
 
-import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
-from fixtures import (cluster, one_node, pytest_runtest_makereport,  # noqa: E402,F401
-                      pytest_sessionstart, pytest_terminal_summary)
+from harness.fixtures import cluster  # noqa: F401
+from harness.fixtures import one_node  # noqa: F401
+from harness.fixtures import pytest_runtest_makereport  # noqa: F401
+from harness.fixtures import pytest_sessionstart  # noqa: F401
+from harness.fixtures import pytest_terminal_summary  # noqa: F401

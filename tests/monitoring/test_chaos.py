@@ -6,16 +6,17 @@ import contextlib
 import os
 import time
 
-import disk
-import faults
 import pytest
-from authority import in_days
-from cluster import wait_for
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from test_offsite import DAY_MS, Shipping
-from test_replica_check import lose_entries
-from watching import Prometheus, light_load, repeating
+
+from harness.backup.local import DAY_MS, Shipping
+from harness.cluster import wait_for
+from harness.consistency import lose_entries
+from harness.encryption.authority import in_days
+from harness.faults import disk
+from harness.faults import inject as faults
+from monitoring.watching import Prometheus, light_load, repeating
 
 pytestmark = [pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="only in a soak"),
               pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))]

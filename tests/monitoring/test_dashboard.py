@@ -9,11 +9,12 @@ import subprocess
 import time
 
 import pytest
-from cluster import ROOT, Pki
-from sketch import sketch
-from test_alerts import ALERTS, promtool
-from test_offsite import Shipping
-from watching import Prometheus, light_load
+
+from harness.alerts import ALERTS, promtool
+from harness.backup.local import Shipping
+from harness.cluster import ROOT, Pki
+from monitoring.sketch import sketch
+from monitoring.watching import Prometheus, light_load
 
 DASHBOARD = json.loads((ROOT / "deploy" / "dashboard.json").read_text())
 PICTURES = os.environ.get("STRONGROOM_PICTURES")

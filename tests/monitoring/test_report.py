@@ -3,8 +3,9 @@
 
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
-from test_evidence import there  # noqa: F401
-from test_page import Browser
+
+from harness.audit.report_cluster import there  # noqa: F401
+from monitoring.browser import Browser
 
 
 def test_no_table_is_wider_than_a_laptop_screen(there, tmp_path):  # noqa: F811

@@ -10,8 +10,9 @@ import urllib.parse
 import urllib.request
 
 import grpc
-from cluster import ROOT, free_port, wait_for
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import ROOT, free_port, wait_for
 
 
 class Prometheus(contextlib.AbstractContextManager):

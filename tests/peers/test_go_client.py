@@ -4,7 +4,8 @@
 import subprocess
 
 import pytest
-from programs import program
+
+from harness.go import program
 
 
 @pytest.mark.parametrize("check", ["ranges", "mutex", "lost-session", "election", "transactions"])

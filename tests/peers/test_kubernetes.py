@@ -14,9 +14,9 @@ import subprocess
 import tempfile
 import threading
 
-from cluster import Cluster
-from etcd import Etcd
-from programs import program
+from harness.cluster import Cluster
+from harness.etcd import Etcd
+from harness.go import program
 
 
 @contextlib.contextmanager

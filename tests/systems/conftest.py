@@ -1,5 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-import pathlib
-import sys
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))

@@ -5,7 +5,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from cluster import ROOT, wait_for
+from harness.cluster import ROOT, wait_for
 
 NAMES = ["operator", "n1", "n2", "n3", "n4", "n5"]
 

@@ -4,9 +4,9 @@
 import itertools
 import re
 
-from cluster import ROOT
-from machines import sh
-from runbook import blocks
+from harness.cluster import ROOT
+from harness.runbook import blocks
+from systems.machines import sh
 
 CONFIG = "/etc/strongroom/strongroom.yaml"
 KEY = "/etc/strongroom/master.key"

@@ -11,11 +11,12 @@ import tarfile
 import time
 
 import pytest
-from cluster import ROOT, wait_for
-from machines import Site, sh
-from operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, TARGET, commands_in, configure, enter, follow, give_login,
-                       join, new_machine)
-from runbook import blocks, blocks_of
+
+from harness.cluster import ROOT, wait_for
+from harness.runbook import blocks, blocks_of
+from systems.machines import Site, sh
+from systems.operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, TARGET, commands_in, configure, enter, follow,
+                               give_login, join, new_machine)
 
 # Runbooks for n2, with the arguments of `follow`.
 ROUTINES = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A state that leaves as a snapshot of etcd, and comes back from one: it answers as before at every
- * revision. tests/cluster/test_etcd_files.py does the same with a real etcd.
+ * revision. tests/cluster/maintenance/test_etcd_files.py does the same with a real etcd.
  */
 #include "tests/unit/storage/archive_fixture.h"
 

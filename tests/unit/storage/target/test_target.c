@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Opening targets, and everything about a directory as one. S3 is tested against a real server:
- * tests/offsite.
+ * tests/backup.
  */
 #include <dirent.h>
 #include <fcntl.h>

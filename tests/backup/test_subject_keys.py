@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The subjects' keys in a bucket with versions and object lock."""
+
+import pytest
+
+from harness.backup.fleet import Fleet, lock_by_default
+from harness.cluster import wait_for
+from harness.erasure.cluster import erase, put, records, start_with_subjects, status
+from harness.erasure.investigator import Investigator
+
+
+@pytest.fixture
+def fleet(locked, tmp_path):
+    made = Fleet(locked, tmp_path, claim_timeout_ms=2000)
+    del made.cluster.nodes[1:]
+    made.nodes = made.cluster.nodes
+    made.nodes[0].offsite["targets"][0].update(lock="compliance", lock_days=365)
+    yield made
+    made.cluster.close()
+
+
+def investigate(fleet):
+    """Every version of every object."""
+    client, found = fleet.s3.ceph.client(), Investigator(fleet.recovery_key)
+    listed = client.call("GET", f"/{fleet.s3.bucket}", {"versions": ""})
+    for key, version in zip(listed.values("Key"), listed.values("VersionId"), strict=True):
+        answer = client.call("GET", f"/{fleet.s3.bucket}/{key}", {"versionId": version})
+        assert not key.endswith(".sra") or answer.headers["x-amz-object-lock-mode"] == "COMPLIANCE"
+        found.read_object(key, answer.body)
+    return found
+
+
+def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
+    cluster, [node] = fleet.cluster, fleet.nodes
+    target = node.offsite["targets"][0]
+    start_with_subjects(cluster)
+    revision = fleet.wait_shipped(max(put(node, b"person/%d/a" % i, b"%d" % i) for i in (1, 2, 3)))
+    assert list(investigate(fleet).opens(b"person/1/")) == [b"1"]
+    client, bucket = fleet.s3.ceph.client(), fleet.s3.bucket
+    [name] = [name for name in client.keys(bucket) if name.endswith(".srk")]
+    assert client.call("DELETE", f"/{bucket}/{name}").status == 204  # that only hides it
+    assert erase(cluster, "person/1/")["complete"]
+    after = investigate(fleet)
+    assert after.opens(b"person/1/") == {} and list(after.opens(b"person/2/")) == [b"2"]
+
+    # The bucket will lock everything, so the keys move to another place.
+    assert node.stop() == 0
+    lock_by_default(fleet)
+    (tmp_path / "keys").mkdir()
+    target["subject_keys_url"] = f"file://{tmp_path}/keys"
+    start_with_subjects(cluster)
+    assert erase(cluster, "person/2/")["complete"]
+    assert investigate(fleet).keys == set()
+    fleet.destroy()
+    cluster.strongroom("restore", "--target", "far", "--recovery-key", fleet.recovery_key,
+                       "--config", node.config_path, "--at", str(revision))
+
+    # Without that place, backups go on, and the cluster says what is wrong before anybody erases.
+    del target["subject_keys_url"]
+    start_with_subjects(cluster)
+    assert records(node) == {b"person/3/a": b"3"}
+    wait_for(lambda: "default retention" in status(node).holders[-1].problem, "the problem")
+    fleet.wait_shipped(erase(cluster, "person/3/", "--wait", "0")["revision"])
+    holder = status(node).holders[-1]
+    assert holder.destroyed == 2 and "subject_keys_url" in holder.problem

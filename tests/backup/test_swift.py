@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What test_s3.py asks of Ceph, asked of OpenStack Swift: a target is not to know only one server."""
+import itertools
+import shutil
+
+import pytest
+from backup import test_s3
+
+from harness.backup import swift as swift_server
+from harness.backup import target
+
+# What this server cannot do, or the test has no way to arrange there.
+LACKS = {
+    "test_settings_of_objects": "it refuses checksums",
+    "test_lock": "it has no object lock",
+    "test_all_versions_are_removed": "it has no object lock, by which the bucket gets its versions",
+    "test_lock_without_a_bucket_for_it": "it has no object lock",
+    "test_session_token": "it has no roles",
+    "test_a_session_that_has_expired": "it has no roles",
+    "test_a_quota_that_is_reached": "its quotas are not set through S3",
+    "test_the_owner_of_the_bucket_reads_what_another_account_ships": "it has no bucket policies",
+}
+
+pytestmark = pytest.mark.skipif(shutil.which("swift-proxy-server") is None,
+                                reason="no Swift: deploy/dependencies --s3 installs it")
+bucket_numbers = itertools.count(1)
+
+for name, function in vars(test_s3).items():
+    if name.startswith("test_"):
+        globals()[name] = function
+
+
+@pytest.fixture(scope="module")
+def swift(tmp_path_factory):
+    server = swift_server.Swift(tmp_path_factory.mktemp("swift"))
+    try:
+        server.start()
+        yield server
+    finally:
+        server.close()
+
+
+@pytest.fixture
+def s3(request, tmp_path, monkeypatch):
+    if request.function.__name__ in LACKS:
+        pytest.skip(LACKS[request.function.__name__])
+    server = request.getfixturevalue("swift")
+    bucket = f"bucket-{next(bucket_numbers)}"
+    server.client().make_bucket(bucket)
+    for module in (target, test_s3):
+        monkeypatch.setattr(module, "ACCESS_KEY", swift_server.ACCESS_KEY)
+    return target.S3Target(server, bucket, tmp_path)
+
+
+@pytest.fixture
+def locked(s3):
+    return s3
+
+
+@pytest.fixture
+def role(s3):
+    return s3
+
+
+@pytest.fixture
+def ceph(s3):
+    return s3.ceph

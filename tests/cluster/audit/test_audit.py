@@ -1,0 +1,281 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What gets an entry in the audit log, and what is refused for want of one."""
+
+import base64
+import json
+import re
+import subprocess
+import time
+import urllib.request
+
+import grpc
+import pytest
+
+from harness import messages as m
+from harness.audit.cluster import configure, search, status, verify, wait_on
+from harness.audit.report import Page
+from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.command import Command, told
+from harness.search import in_directory
+
+
+@pytest.fixture(scope="module")
+def audited(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("audited"), 1, client={"loops": 1})
+    configure(cluster.nodes)
+    try:
+        cluster.start()
+        wait_on(cluster)
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def call(channel, method, *requests):
+    """The packed answers."""
+    path = f"/{method}" if "." in method else f"/etcdserverpb.{method}"
+    return channel.stream_stream(path)((one.SerializeToString() for one in requests), timeout=PATIENCE_S)
+
+
+def ask(cluster, method, request):
+    with cluster.nodes[0].channel() as channel:
+        return next(call(channel, method, request))
+
+
+def has(directory, needle):
+    return in_directory(directory, {"it": needle})
+
+
+def watching(key, **more):
+    return m.WatchRequest(create_request=m.WatchCreateRequest(key=key, **more))
+
+
+def after(cluster, last, *words):
+    return [entry for entry in search(cluster, *words) if entry["entry"] > last and entry["operation"] != "audit.read"]
+
+
+def test_an_entry_says_who_what_and_when(audited, tmp_path):
+    revision = audited.etcdctl_json("put", "person/ann-smith", "a-diagnosis")["header"]["revision"]
+    entry, = search(audited, "--key", "person/ann-smith")
+    serial = subprocess.check_output(["openssl", "x509", "-noout", "-serial", "-in", audited.pki.path("app.crt")], text=True)
+    assert entry.items() >= {"operation": "put", "certificate": "app", "serial": serial.strip()[7:], "outcome": "ok",
+                             "revision": revision, "keys": [{"use": "put", "key": "person/ann-smith"}]}.items()
+    assert entry["address"].startswith("127.0.0.1:")
+    assert entry in search(audited, "--user", "app", "--since", entry["time"], "--until", entry["time"])
+    for other in (("--user", "bob"), ("--key", "person/ann"), ("--prefix", "person/b"), ("--refused",),
+                  ("--since", "2200-01-01T00:00:00Z"), ("--until", "2000-01-01T00:00:00Z")):
+        assert entry not in search(audited, *other)
+    audited.strongroom("audit", "export", tmp_path / "export")
+    assert has(tmp_path, b"ann-smith") and not has(tmp_path, b"a-diagnosis")
+    node = audited.nodes[0]
+    assert node.stop() == 0
+    assert not has(node.dir, b"ann-smith")
+    audited.start()
+
+
+def test_a_reused_request_id_has_an_entry(audited):
+    with audited.nodes[0].channel() as channel:
+        put = channel.unary_unary("/etcdserverpb.KV/Put", m.PutRequest.SerializeToString)
+        options = {"metadata": [("strongroom-request-id", "ef" * 16)], "timeout": 20}
+        put(m.PutRequest(key=b"ward/first"), **options)
+        last = status(audited)["log"]["last"]
+        with pytest.raises(grpc.RpcError, match="already used"):
+            put(m.PutRequest(key=b"ward/second"), **options)
+    [entry] = [entry for entry in after(audited, last) if entry["operation"] == "put"]
+    assert entry["outcome"].upper() == "REQUEST_ID_REUSED" and "ward/second" in str(entry)
+
+
+def test_every_way_of_reading_has_an_entry(audited):
+    lease = m.LeaseGrantResponse.FromString(ask(audited, "Lease/LeaseGrant", m.LeaseGrantRequest(TTL=600))).ID
+    ask(audited, "v3electionpb.Election/Campaign", m.CampaignRequest(name=b"person/e", lease=lease))
+    one = m.RangeRequest(key=b"person/1")
+    # The node evaluates the compares of a transaction with a range before it proposes it.
+    delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"x", range_end=b"y"))
+    for method, request, operation in (
+            ("KV/Range", one, "range"),
+            ("KV/Range", m.RangeRequest(key=b"a", range_end=b"\0", serializable=True), "range"),
+            ("KV/Range", m.RangeRequest(key=b"a", range_end=b"person/"), None),
+            ("KV/Range", m.RangeRequest(key=b"person0"), None),
+            ("KV/RangeStream", one, "range_stream"),
+            ("KV/Txn", m.TxnRequest(failure=[m.RequestOp(request_range=one)]), "txn"),
+            ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")]), "txn"),
+            ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")], success=[delete_many]), "txn"),
+            ("Maintenance/HashKV", m.HashKVRequest(), "maintenance.hash_kv"),
+            ("Maintenance/Hash", m.HashKVRequest(), "maintenance.hash"),
+            ("Watch/Watch", watching(b"person/1"), "watch"),
+            ("Watch/Watch", watching(b"other"), None),
+            ("Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=lease, keys=True), "lease.lease_time_to_live"),
+            ("Maintenance/Snapshot", m.SnapshotRequest(), "maintenance.snapshot"),
+            ("v3electionpb.Election/Leader", m.LeaderRequest(name=b"person/e"), "range"),
+            ("v3electionpb.Election/Observe", m.LeaderRequest(name=b"person/e"), "range")):
+        last = status(audited)["log"]["last"]
+        ask(audited, method, request)
+        found = [(entry["operation"], entry["outcome"], bool(entry["address"])) for entry in after(audited, last)]
+        assert found[:1] == ([(operation, "admitted", True)] if operation else []), method
+
+    last = status(audited)["log"]["last"]
+    body = json.dumps({"key": base64.b64encode(b"person/w0").decode()}).encode()
+    urllib.request.urlopen(f"{audited.endpoints()}/v3/kv/range", body, context=audited.tls_context(alpn=None)).close()
+    with audited.nodes[0].channel() as channel:
+        answers = call(channel, "Watch/Watch", *(watching(b"person/w%d" % i) for i in (1, 2, 3)))
+        assert [m.WatchResponse.FromString(next(answers)).watch_id for _ in range(3)] == [0, 1, 2]
+    assert [entry["keys"][0]["key"][-1] for entry in after(audited, last, "--prefix", "person/w")] == list("0123")
+
+
+def test_logins_and_refusals(audited, tmp_path):
+    last = status(audited)["log"]["last"]
+    for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
+                  "user grant-role app root", "user add ann:right-horse", "role add nurse",
+                  "role grant-permission nurse read person/7", "user grant-role ann nurse", "auth enable"):
+        audited.etcdctl(*words.split())
+    for _ in range(3):  # also from the memory of logins
+        ask(audited, "Auth/Authenticate", m.AuthenticateRequest(name="ann", password="right-horse"))
+    for name in ("ann", "typed-horse"):
+        with pytest.raises(grpc.RpcError):
+            ask(audited, "Auth/Authenticate", m.AuthenticateRequest(name=name, password="wrong-horse"))
+    assert [(entry["user"], entry["outcome"] == "AUTHENTICATION_FAILED") for entry in
+            after(audited, last, "--operation", "auth.login")] == [("ann", False)] * 3 + [("ann", True), ("", True)]
+    for words in ("get person/7", "get person/8", "put person/7 x", "watch person/8", "user add eve:new-horse"):
+        audited.etcdctl("--user", "ann:right-horse", *words.split(), check=False)
+    Command(audited).fails(1, "audit", "search", "--login", "ann", STRONGROOM_PASSWORD="right-horse")
+    assert {(entry["operation"], entry["outcome"], *(key["key"] for key in entry["keys"]))
+            for entry in search(audited, "--user", "ann") if entry["operation"] != "auth.login"} == {
+        ("range", "admitted", "person/7"), ("range", "PERMISSION_DENIED", "person/8"),
+        ("put", "PERMISSION_DENIED", "person/7"), ("watch", "PERMISSION_DENIED", "person/8"),
+        ("auth.user_add", "PERMISSION_DENIED"), ("audit.status", "PERMISSION_DENIED")}
+    granted, = search(audited, "--operation", "auth.role_grant", "--key", "person/7")
+    assert granted["detail"] == 'name="nurse" permType=READ'
+    assert search(audited, "--operation", "auth.user_add")[2]["detail"] == 'name="ann"'
+    audited.strongroom("audit", "export", tmp_path / "export")
+    assert has(tmp_path, b"nurse") and not has(tmp_path, b"horse")
+    audited.etcdctl("auth", "disable")
+
+
+def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
+    audited.pki.client("flood")
+    Page(audited).lacks("logins", "only counted")
+    for client, count in (("flood", 400), ("app", 1), ("app", 1)):
+        with audited.channel(audited.nodes[0].client_port, client) as channel:
+            for _ in range(count):
+                with pytest.raises(grpc.RpcError):
+                    channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=PATIENCE_S)
+    recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
+    assert 200 <= recorded < 250
+    audited.etcdctl("auth", "enable")  # with the users of the test before
+    with audited.channel(audited.nodes[0].client_port, "flood") as channel:
+        for _ in range(5):
+            with pytest.raises(grpc.RpcError):
+                next(call(channel, "Auth/Authenticate", m.AuthenticateRequest(name="ann", password="guess")))
+    audited.etcdctl("auth", "disable")
+    assert len(search(audited, "--user", "flood", "--operation", "auth.login")) == 5
+
+    def left_out():
+        time.sleep(0.5)
+        counts = search(audited, "--user", "flood", "--operation", "audit.left_out")
+        return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
+    wait_for(lambda: recorded + left_out() == 400, "the count of the others")
+    assert len(search(audited, "--user", "app", "--operation", "delete_range", "--refused")) == 2
+    page = Page(audited)
+    page.says("logins", "attention", "Some refusals were only counted.")
+    assert page["Refusals that were only counted"] == search(audited, "--operation", "audit.left_out")
+
+
+def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
+    node = audited.nodes[0]
+    assert node.stop() == 0
+    audited.storage = {"disk_reserve_bytes": 1 << 40}
+    node.administrators = ["app"]
+    configure([node], retention_ms=1000)
+    audited.start()
+    wait_for(lambda: "NOSPACE" in audited.etcdctl("alarm", "list").stdout, "the alarm")
+    with pytest.raises(grpc.RpcError, match="space exceeded"):
+        ask(audited, "KV/Range", m.RangeRequest(key=b"person/1"))
+    assert "space exceeded" in m.WatchResponse.FromString(ask(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
+    audited.pki.client("busy")
+    with audited.channel(node.client_port, "busy") as channel, pytest.raises(grpc.RpcError, match="space exceeded"):
+        for done in range(100):
+            next(call(channel, "KV/DeleteRange", m.DeleteRangeRequest(key=b"x", range_end=b"x" * 20000)))
+    assert done >= 10
+    audited.etcdctl("del", "person/ann-smith")
+    audited.etcdctl("compact", str(audited.revision()))
+    assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
+    audited.strongroom("audit", "adopt")
+    wait_for(lambda: status(audited)["log"]["first"] > 1, "pruning")
+
+
+def test_files_that_disagree_and_pruning(cluster, tmp_path):
+    first, second, third = cluster.nodes
+    early = tmp_path / "early"
+
+    def restart(node, **section):
+        assert node.stop() == 0
+        node.audit = section
+        node.write_config()
+        node.start()
+        cluster.wait_ready()
+
+    assert "audit.enabled" in Command(cluster).fails(1, "audit", "verify")
+    with first.channel() as channel:
+        unrecorded = call(channel, "Watch/Watch", watching(b"a/1"))
+        next(unrecorded)
+        restart(second, enabled=True, reads=["a/"])
+        with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+            next(unrecorded)
+    restart(third, enabled=True, reads=["b/"], retention_ms=2000)
+    wait_for(lambda: status(cluster)["policy"]["reads"] == ["a/", "b/"], "both prefixes")
+    restart(second)
+    assert status(cluster)["policy"] == {"enabled": True, "reads": ["a/", "b/"], "retention_ms": 2192 * 86400000}
+    assert len(search(cluster, "--operation", "audit.extend")) == 2
+
+    head = told(cluster, "audit", "export", early)[0]
+    assert told(cluster, "audit", "adopt", nodes=[third])[0]["policy"]["reads"] == ["b/"]
+    wait_for(lambda: status(cluster)["log"]["first"] > head["last"], "pruning")
+    restart(third)
+    cluster.strongroom("audit", "adopt")
+    cluster.put("b/1", "no entry")
+    assert search(cluster)[-1].items() >= {"operation": "audit.adopt", "certificate": "app", "detail": "enabled=0"}.items()
+    signer = verify(cluster)[2]["signed_by"]
+    cluster.strongroom("audit", "export", tmp_path / "export")
+    assert verify(cluster, tmp_path / "export", "--signed-by", signer)[0]["first"] > 1
+    for words in ((tmp_path / "export", "--anchor", "1:" + "0" * 64), (early, "--nodes")):
+        assert "unanchored" in Command(cluster).fails(1, "audit", "verify", *words)
+
+
+def test_what_must_be_recorded_is_not_read_before_the_audit_begins(tmp_path):
+    cluster = Cluster(tmp_path, 3)
+    configure(cluster.nodes)
+    try:
+        cluster.bootstrap()
+        cluster.nodes[0].start()
+        wait_for(cluster.nodes[0].status, "the node to answer")
+        ask(cluster, "KV/Range", m.RangeRequest(key=b"other", serializable=True))
+        for method, request in (("KV/Range", m.RangeRequest(key=b"person/1", serializable=True)),
+                                ("Watch/Watch", watching(b"person/1"))):
+            with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+                ask(cluster, method, request)
+    finally:
+        cluster.close()
+
+
+def test_a_node_names_the_entry_that_was_edited_on_its_disk(one_node):
+    node, = one_node.nodes
+    configure([node])
+    one_node.start()
+    wait_on(one_node)
+    one_node.put("person/1", "x")
+    number = search(one_node, "--key", "person/1")[0]["entry"]
+    row = b"\x08\0" + number.to_bytes(8, "big")  # the size of its key in LMDB, and the key
+    path = node.data_dir / "state" / "data.mdb"
+    wait_for(lambda: row in path.read_bytes(), "a flush")
+    assert node.stop() == 0
+    content = bytearray(path.read_bytes())
+    for found in re.finditer(re.escape(row), bytes(content)):
+        content[found.end() + 30] ^= 1
+    path.write_bytes(content)
+    node.start()
+
+    def has_ended():
+        assert one_node.strongroom("audit", "verify", check=False).returncode == 1
+        return not node.is_running()
+    wait_for(has_ended, "verify or the scrub to meet it")
+    assert node.wait_exit() == 4 and f"at entry {number}: edited" in node.log()

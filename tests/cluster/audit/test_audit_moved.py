@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An audit log that approaches its budget moves to the backup targets, and stays searchable."""
+
+import os
+
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.admin import metric
+from harness.audit.cluster import configure, search, status, verify, wait_on
+from harness.backup.restore import Shipped
+from harness.cluster import PATIENCE_S, wait_for
+from harness.command import Command
+
+BUDGET = 512 * 1024
+FIRST = "person/the-first-entry"
+
+
+@pytest.fixture
+def there(tmp_path):
+    """Three nodes with two targets."""
+    site = Shipped(tmp_path)
+    site.second = tmp_path / "second"
+    site.second.mkdir()
+    site.nodes[0].offsite["targets"].append({"name": "second", "url": f"file://{site.second}"})
+    site.nodes[0].offsite["claim_timeout_ms"] = 2000
+    site.source = ("--from", site.url, "--recovery-key", site.key)
+    configure(site.nodes, budget_bytes=BUDGET)
+    try:
+        site.cluster.start()
+        wait_on(site.cluster)
+        site.cluster.put(FIRST, "x")
+        yield site
+    finally:
+        site.cluster.close()
+
+
+def fill(cluster):
+    """Exceed the budget. Deleting keys that do not exist adds only audit entries."""
+    with cluster.wait_leader().channel() as channel:
+        for _ in range(20):
+            rpc_pb2_grpc.KVStub(channel).Txn(rpc_pb2.TxnRequest(success=[
+                rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=os.urandom(200).hex().encode()))
+                for _ in range(70)]), timeout=PATIENCE_S)
+
+
+def wait_shrunk(cluster):
+    wait_for(lambda: status(cluster)["log"]["moved"] > 0, "a move")
+    wait_for(lambda: all(metric(node, "audit_bytes") <= BUDGET * 3 // 4 for node in cluster.nodes),
+             "the audit log to shrink")
+
+
+def segments(target):
+    return sorted(target.glob("audit/*/*.srl"))
+
+
+def audit(cluster, *words):
+    """Run the command again if a move interrupts it, as it advises."""
+    def attempt():
+        result = cluster.strongroom("audit", *words, check=False)
+        assert result.returncode == 0 or "next: run it again" in result.stderr, result.stderr
+        return result if result.returncode == 0 else None
+    return wait_for(attempt, "a pause between two moves")
+
+
+def assert_complete(there, *source):
+    entries = search(there.cluster, *(source or there.source))
+    assert [entry["entry"] for entry in entries] == list(range(1, len(entries) + 1))
+    assert sum(FIRST in str(entry["keys"]) for entry in entries if entry["operation"] == "put") == 1
+
+
+def test_moved_entries_are_searched_verified_and_restored(there):
+    cluster, sr = there.cluster, Command(there.cluster)
+    fill(cluster)
+    wait_shrunk(cluster)
+    partial = audit(cluster, "search", "--key", FIRST, "--operation", "put")
+    assert partial.stdout == "" and "NOT included" in partial.stderr and "--from URL" in partial.stderr
+    assert_complete(there)
+    audit(cluster, "verify", *there.source, "--manifests", there.target)
+
+    with sr.start("audit", "search", *there.source) as slow:  # it blocks on its output, and a move overtakes it
+        shown = slow.stdout.read(1)
+        log = status(cluster)["log"]
+        fill(cluster)
+        wait_for(lambda: status(cluster)["log"]["first"] > log["first"] + 5, "further moves")
+        rest, error = slow.communicate(timeout=PATIENCE_S)
+        numbers = [int(line.split()[0]) for line in (shown + rest).splitlines()]
+        assert slow.returncode == 0 and numbers == list(range(1, len(numbers) + 1)), error
+    wait_shrunk(cluster)
+
+    for name, source in (("complete", there.source), ("partial", ())):
+        audit(cluster, "export", there.path / name, *source)
+        found = cluster.strongroom("audit", "search", there.path / name, "--key", FIRST, "--operation", "put")
+        assert (FIRST in found.stdout, "NOT included" in found.stderr) == (bool(source), not source)
+
+    wait_for(lambda: len(segments(there.target)) > 1, "a second segment")
+    oldest, other = segments(there.target)[:2]
+    intact = oldest.read_bytes()
+    assert FIRST.encode() not in intact
+    for forged, kind in ((bytes([intact[0] ^ 1]) + intact[1:], "edited"), (other.read_bytes(), "swapped")):
+        oldest.write_bytes(forged)
+        assert kind in sr.fails(1, "audit", "search", *there.source)
+    assert_complete(there, *there.source, "--from", f"file://{there.second}")
+    oldest.unlink()
+    assert "deleted" in sr.fails(1, "audit", "verify", *there.source)
+    oldest.write_bytes(intact)
+
+    cluster.put("later", "x")
+    there.wait_shipped()
+    there.end()
+    restored = there.restore()
+    assert restored.returncode == 0, restored.stderr
+    there.start()
+    assert status(cluster)["log"]["moved"] > 0
+    assert_complete(there, "--from", f"file://{there.second}", "--recovery-key", there.key)
+    assert verify(cluster, "--from", f"file://{there.second}", "--recovery-key", there.key)[0]["first"] == 1
+
+
+def test_a_move_waits_for_every_target_and_segments_expire(there):
+    cluster = there.cluster
+    obstacle = there.second / "audit"
+    obstacle.touch()
+    fill(cluster)
+    leader = cluster.wait_leader()
+    wait_for(lambda: segments(there.target), "a segment at the first target")
+    wait_for(lambda: any("cannot move entries" in line and str(there.second) in line
+                         for node in cluster.nodes for line in node.log().splitlines()), "the failure at the second")
+    assert status(cluster)["log"]["first"] == 1
+
+    leader.kill()
+    obstacle.unlink()
+    cluster.forget(leader)
+    cluster.wait_ready()
+    wait_shrunk(cluster)
+    signer = status(cluster)["log"]["signed_by"]
+    cluster.strongroom("member", "remove", leader.name, "--force")
+    wait_for(lambda: status(cluster)["log"]["signed_by"] != signer, "the rotation of the archive secret")
+    assert_complete(there)
+
+    cluster.nodes.append(leader)  # the files must still name all founders
+    configure(cluster.nodes, budget_bytes=1 << 30, retention_ms=1000)
+    cluster.forget(leader)
+    cluster.strongroom("reload", "--only")
+    cluster.strongroom("audit", "adopt")
+    wait_for(lambda: not segments(there.target) and not segments(there.second), "the segments to expire")
+    wait_for(lambda: status(cluster)["log"]["moved"] == 0, "the status to show no moved entries")

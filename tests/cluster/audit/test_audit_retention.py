@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The audit log outlives crashes, members, and its cluster."""
+
+import os
+import re
+import time
+
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.audit.cluster import Chaos, configure, search, status, verify, wait_on
+from harness.backup.recover import Left, add, move, recover
+from harness.backup.restore import Shipped
+from harness.cluster import wait_for
+from harness.command import Command
+from harness.runbook import Runbook
+
+
+@pytest.fixture
+def there(tmp_path):
+    shipped = Shipped(tmp_path)
+    configure(shipped.nodes)
+    try:
+        shipped.cluster.start()
+        wait_on(shipped.cluster)
+        yield shipped
+    finally:
+        shipped.cluster.close()
+
+
+def export_and_wait_anchored(there, name):
+    """Until the backups have all entries so far."""
+    path = there.path / name
+    there.cluster.strongroom("audit", "export", path)
+    last = verify(there.cluster, path)[0]["last"]
+    there.wait_shipped()
+
+    def anchored():
+        time.sleep(0.5)
+        return verify(there.cluster, "--manifests", there.target)[0]["anchored_until"] >= last
+    wait_for(anchored, "a manifest with the head")
+    return path
+
+
+def test_through_chaos_and_a_restore(there, record_property):
+    cluster, sr = there.cluster, Command(there.cluster)
+    chaos = Chaos(cluster, 40 if os.environ.get("STRONGROOM_SOAK") else 2)
+    for node in cluster.nodes:
+        figures = chaos.check(cluster, node)
+    record_property("figures", figures)
+    assert len(verify(cluster)) == 3
+    there.wait_shipped()
+    cluster.get("person/after-the-last-revision")
+    export = export_and_wait_anchored(there, "export")
+    signer = status(cluster)["log"]["signed_by"]
+    assert "person/0/0" in Runbook(cluster, "audit", None, PREFIX="person/0/", MANIFESTS=there.target,
+                                   EXPORT=there.path / "second", FINGERPRINT=signer).run()
+
+    def is_quiet():
+        before = set(there.target.rglob("*.srm"))
+        time.sleep(3)  # a flush, and a backup
+        return before == set(there.target.rglob("*.srm"))
+    wait_for(is_quiet, "backups to stop making each other due")
+    there.end()
+
+    assert "foreign" in sr.fails(1, "audit", "verify", export, "--signed-by", "0" * 64)
+    assert "truncated" in sr.fails(1, "audit", "verify", export, "--anchor", "99999999:" + "0" * 64)
+    forged = there.path / "forged"
+    forged.write_bytes(export.read_bytes().replace(b"the-last", b"the-lost"))
+    first, last = re.search(r"at entry (\d+): edited.* entry (\d+)", sr.fails(1, "audit", "verify", forged)).groups()
+    late_read = next(entry for entry in search(cluster, export) if "the-last" in str(entry))
+    assert int(first) <= late_read["entry"] <= int(last)
+
+    cluster.strongroom("verify", "--from", there.url, "--recovery-key", there.key)
+    restored = there.restore()
+    assert restored.returncode == 0, restored.stderr
+    cluster.nodes[0].audit = None  # the policy comes back, too
+    chaos.check(cluster, there.start())
+    assert "foreign" in sr.fails(1, "audit", "verify", export, "--nodes")
+    assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", there.target)) == 2
+    assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
+    assert status(cluster)["policy"]["reads"] == ["person/"]
+
+
+def test_through_a_lost_majority_and_new_members(there):
+    cluster = there.cluster
+    survivor, second, third = cluster.nodes
+    cluster.put("person/1", "x", nodes=[survivor])
+    head = status(cluster)["log"]["head"]
+    third.kill()
+    cluster.wait_ready()
+    assert "not verified: n3" in Command(cluster).fails(1, "audit", "verify")
+    second.kill()
+    with survivor.channel() as channel:
+        read = rpc_pb2_grpc.KVStub(channel).Range
+        read(rpc_pb2.RangeRequest(key=b"other", serializable=True), timeout=20)
+        with pytest.raises(grpc.RpcError):
+            read(rpc_pb2.RangeRequest(key=b"person/1", serializable=True), timeout=1)
+    survivor.kill()
+    left = Left(survivor)
+    survivor.offsite = None
+    move(survivor, "recovered")
+    recovered = recover(cluster, survivor, [left], "--i-know-they-are-gone")
+    assert recovered.returncode == 0, recovered.stderr
+    there.start()
+    signer = status(cluster)["log"]["signed_by"]
+
+    new = cluster.new_node("n4", "b", there.path / "token")
+    add(cluster, new, "--token-file", there.path / "token", nodes=[survivor])
+    new.start()
+    cluster.wait_caught_up()
+    cluster.wait_ready()
+    assert len(verify(cluster, "--anchor", head)) == 2
+    assert {"put", "restore", "cluster.add"} <= {entry["operation"] for entry in search(cluster, nodes=[new])}
+    assert search(cluster, "--operation", "restore", nodes=[new])[0]["certificate"].startswith("local:")
+    cluster.strongroom("member", "remove", "n4", "--force")
+    wait_for(lambda: status(cluster)["log"]["signed_by"] != signer, "another signing key")
+    assert len(verify(cluster, "--signed-by", signer)) == 1

@@ -1,0 +1,262 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each line of the evidence page, against the thing that it speaks of.
+
+The tests share one cluster and one page. The last ones change the cluster. Other findings are
+checked where their state is made anyway: see who imports report.py.
+"""
+
+import datetime
+import hashlib
+import html.parser
+import json
+import os
+import pathlib
+import socket
+import ssl
+import subprocess
+import time
+
+import pytest
+from cryptography import x509
+
+from harness import messages, search
+from harness.audit import cluster as audited
+from harness.audit.report import Page, page_in, wait_page
+from harness.audit.report_cluster import there  # noqa: F401
+from harness.audit.report_cluster import RECORD, VALUE, as_ann
+from harness.cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
+from harness.command import told
+from harness.erasure import cluster as erasing
+
+
+def seconds(text):
+    return datetime.datetime.fromisoformat(text).timestamp()
+
+
+@pytest.fixture(scope="module")
+def page(there):
+    def healthy():
+        made = Page(there.cluster, "--record", RECORD)
+        return made.answers["zones"]["verdict"] == "ok" and made
+    return wait_for(healthy, "a page on which all members are up")
+
+
+def test_a_healthy_cluster_has_these_findings_and_no_other(there, page):
+    expected = [("encryption", "ok", "Without the keys below, yes."),
+                *(("encryption", "attention", f"The master key of {node.name} is on its machine.") for node in there.nodes),
+                ("log", "ok", "The chain is whole since"), ("record", "ok", f"Reads and writes of {RECORD} are recorded."),
+                ("restores", "ok", "In a test, the cluster fetches a backup"), ("access", "ok", "Authentication is on.")]
+    found = [(question, one["verdict"], one["text"]) for question, answer in page.answers.items() for one in answer["findings"]]
+    assert len(found) == len(expected), found
+    assert [(*one[:2], one[2][:len(start)]) for one, (*_, start) in zip(found, expected)] == expected
+
+
+def test_proofs_and_keys_grow_old(there, page):
+    assert page_in(6.9, there.cluster).answers["restores"]["verdict"] == "ok"
+    page_in(7.1, there.cluster).says("restores", "attention", "No restore from far was proven in the last 7 days.")
+    due = {row["member"]: (seconds(row["due"]) - time.time()) / 86400 for row in page["Keys"] if row["key"] == "data"}
+    name = min(due, key=due.get)
+    page_in(due[name] - 0.1, there.cluster).lacks("keys", f"The data key of {name}")
+    page_in(due[name] + 0.1, there.cluster).says("keys", "attention", f"The data key of {name} is overdue.")
+
+
+def test_disks_and_backups_need_the_keys_that_it_names(there, page):
+    assert int(page.report["cluster"], 16) == there.nodes[0].status().header.cluster_id
+    assert not search.in_directory(there.path, {"value": VALUE.encode(), "name": b"unheard-of"})
+    rows = {(row["member"], row["key"]): row for row in page["Keys that open them"]}
+    assert len(rows) == 6
+    for node in there.nodes:
+        assert rows[node.name, "master"]["source"] == "kek_file" and search.data_keys(node)
+        assert rows[node.name, "recovery"]["source"] == str(there.path / "recovery.pub")
+        page.says("encryption", "attention", f"master key of {node.name} is on its machine")
+    assert len({row["fingerprint"] for row in rows.values()}) == 4
+    assert page.code == 4
+    there.cluster.strongroom("drill", "--from", there.url, "--recovery-key", there.key)
+
+
+def test_the_log_has_its_heads(there, page):
+    page.says("log", "ok", "whole")
+    assert {row["source"] for row in page["Copies"]} == {node.endpoint for node in there.nodes}
+    for row in page["Copies"]:
+        assert row["first"] == 1
+        audited.verify(there.cluster, "--anchor", row["head"], "--signed-by", row["signed_by"])
+    [policy] = page["Policy"]
+    assert policy["reads_recorded_below"] == ["person/"] and policy["kept_for_days"] // 365 == 6
+    assert "person/" in page["Additions to the policy"][0]["detail"] and not page["Replacements of the policy"]
+
+
+def test_who_touched_and_who_failed(there, page):
+    touches = [row for row in page["Calls"] if row["keys"][0].get("key") == RECORD]
+    assert [(row["operation"], row["user"]) for row in touches] == [("put", "app"), ("range", "ann")]
+    assert touches[0]["revision"] == there.written
+    assert [(row["user"], row["certificate"]) for row in page["Failed logins"]] == [("ann", "app")]
+    since = datetime.datetime.fromtimestamp(there.middle, datetime.UTC).isoformat(timespec="milliseconds")
+    assert "put" not in [row["operation"] for row in Page(there.cluster, "--record", RECORD, "--since", since)["Calls"]]
+    wider = Page(there.cluster, "--prefix", "ward/", "--since", "2001-01-01T00:00:00Z")
+    wider.says("record", "attention", "who read it is not known")
+    wider.lacks("record", "are recorded")
+    wider.says("logins", "unknown", "says nothing of the time before")
+
+
+def test_the_proven_backup_is_at_the_target(there, page):
+    [row] = page["Restore tests"]
+    assert page.answers["restores"]["verdict"] == "ok" and row["locked_until"] is None
+    assert row["bytes"] in [path.stat().st_size for path in there.target.glob(f"*/snapshots/*-{row['revision']}.*")]
+    assert (round(seconds(row["proven"]) * 1000), row["took_ms"]) in [
+        (one["drilled_ms"], one["drill_duration_ms"]) for one in told(there.cluster, "snapshot", "list")[0]]
+    assert there.middle < seconds(row["restorable_until"]) < time.time()
+
+
+def test_only_the_keys_that_were_changed_are_new(there, page):
+    active = [row for row in page["Keys"] if row["state"] == "active" and row["key"] != "recovery"]
+    assert len(active) == 9
+    for row in active:
+        is_new = row["key"] == "archive" or (row["member"], row["key"]) == (there.nodes[0].name, "master")
+        assert there.began < seconds(row["since"]) and (seconds(row["since"]) > there.middle) == is_new, row
+    assert "keys.rewrap" in [row["operation"] for row in page["Changes of keys, and refused calls"]]
+    assert len(page["Changes of the archive secret"]) == 1
+
+
+def test_the_erased_person_is_gone(there, page):
+    assert page["Subjects"] == [{"with_a_key": 1, "erasures": 1, "complete": 1}]
+    assert [row["keys"][0]["key"] for row in page["Erasures"] if row["operation"] == "erasure.erase"] == ["person/2/"]
+    assert there.cluster.strongroom("get", "person/2/a", check=False).returncode == 3
+
+
+def test_users_can_do_what_it_says(there, page):
+    assert [tuple(row.values()) for row in page["Permissions"]] == [
+        ("ann", "carer", "write", "end", "a", "c"), ("ann", "carer", "read", "prefix", "person/1/", None),
+        ("app", "root", "readwrite", "all"), ("root", "root", "readwrite", "all")]
+    assert as_ann(there.cluster, "put", "b", "x").returncode == 0
+    for words in (("get", "b"), ("put", "c", "x"), ("put", "person/1/b", "x")):
+        assert "permission denied" in as_ann(there.cluster, *words).stderr
+    hers = Page(there.cluster, "--user", "ann", env={"STRONGROOM_PASSWORD": "right"})
+    for question in ("encryption", "log", "keys", "logins", "access", "tls", "erasure"):
+        assert hers.answers[question]["verdict"] == "unknown"
+    hers.says("log", "unknown", "The audit log was not read")
+    hers.lacks("log", "is whole")
+    hers.says("access", "unknown", "The cluster did not tell")
+    hers.lacks("access", "Authentication is")
+
+
+def test_ports_speak_what_it_says(there, page):
+    certificates = {use: row for row in page["Certificates"] for use in row["used"]}
+    ca = ssl.PEM_cert_to_DER_cert(there.cluster.pki.read("ca.crt").decode())
+    assert len(page["Ports"]) == 9
+    for row in page["Ports"]:
+        host, port = row["address"].split(":")
+        with socket.create_connection((host, int(port)), PATIENCE_S) as plain:
+            if row["versions"] == ["no TLS"]:
+                plain.sendall(b"GET /livez HTTP/1.0\r\n\r\n")
+                assert plain.recv(4) == b"HTTP"
+                continue
+            context = there.cluster.tls_context(alpn=("h2", "strongroom-peer"))
+            with context.wrap_socket(plain, server_hostname=host) as stream:
+                assert [stream.version()] == row["versions"] and stream.cipher()[0] in row["suites"]
+                for use, der in ((row["port"], stream.getpeercert(True)), (f"CA of {row['port']}", ca)):
+                    real, said = x509.load_der_x509_certificate(der), certificates[use]
+                    assert said["sha256"] == hashlib.sha256(der).hexdigest()
+                    assert said["subject"] == real.subject.rfc4514_string()
+                    assert said["issuer"] == real.issuer.rfc4514_string()
+                    assert said["ends"] == real.not_valid_after.isoformat() + "Z"
+    [row] = page["Revocation lists"]
+    real = x509.load_pem_x509_crl(there.cluster.pki.read("ca.crl"))
+    assert (row["revoked"], row["ends"]) == (len(real), real.next_update.isoformat() + "Z")
+
+
+def test_its_commands_show_the_same(there, page):
+    for title, table in page.tables.items():
+        is_search = "audit search" in table["command"]
+        env = {**there.cluster.environment(), "PATH": f"{pathlib.Path(STRONGROOM).parent}:{os.environ['PATH']}",
+               "ADDRESS": page["Ports"][0]["address"],
+               "FILE": there.cluster.pki.path("ca.crt" if title == "Certificates" else "ca.crl")}
+        done = subprocess.run(["bash", "-ec", table["command"] + " --json" * is_search], env=env, text=True,
+                              capture_output=True, timeout=PATIENCE_S, check=title != "Ports")
+        if is_search:
+            assert [json.loads(line) for line in done.stdout.splitlines()][:len(page[title])] == page[title]
+        else:
+            assert done.stdout or "TLSv1.3" in done.stderr
+
+
+def test_people_get_the_same_and_no_markup_of_a_client(there, page):
+    tags, texts = set(), []
+    parser = html.parser.HTMLParser()
+    parser.handle_starttag, parser.handle_data = lambda tag, _: tags.add(tag), texts.append
+    made = {form: there.cluster.strongroom("evidence", "--record", RECORD, "-o", form, check=False).stdout
+            for form in ("html", "text")}
+    parser.feed(made["html"])
+    assert "script" not in tags and "table" in tags
+    for text in ("".join(texts), made["text"]):
+        assert RECORD in text and VALUE not in text
+        assert all(table["command"] in text for table in page.tables.values())
+        assert all(row["sha256"] in text for row in page["Certificates"])
+
+
+def start_with_another_log(node):
+    """At the address of this member, a node that has a history of its own."""
+    node.data_dir, node.peer_port, node.offsite, node.subjects = node.dir / "other", free_port(), None, None
+    usual = node.cluster_config()
+    node.cluster_config = lambda: {**usual, "members": [one for one in usual["members"] if one["name"] == node.name]}
+    node.write_config()
+    node.start()
+    wait_for(lambda: node.cluster.can_read(node), "it to serve")
+    wait_for(lambda: audited.status(node.cluster, nodes=[node])["log"], "its audit to begin")
+
+
+def test_zones_are_lost_as_it_says(there, page):
+    cluster, (first, second, third) = there.cluster, there.nodes
+    assert [tuple(row.values()) for row in page["Zones"]] == [(node.zone, [node.name], 2, 2, True) for node in there.nodes]
+    third.kill()
+    wait_for(lambda: cluster.strongroom("put", "a", "b", check=False).returncode == 0, "a write without a zone")
+    erasing.erase(cluster, "person/1/", "--wait", "1", code=5)
+
+    def noticed():
+        made = Page(cluster, "--timeout", "2")
+        is_told = {"Zones", "Copies", "Subjects"} <= set(made.tables)
+        return is_told and [row["goes_on"] for row in made["Zones"]] == [False, False, True] and made
+    now = wait_for(noticed, "the page to know of the loss")
+    now.says("zones", "attention", f'"{second.zone}" the cluster stops')
+    now.says("tls", "unknown", f"Member {third.name} did not tell")
+    now.lacks("zones", f'"{third.zone}"')
+    now.says("log", "unknown", f"Not verified: {third.name}")
+    now.says("erasure", "attention", "Erasures that are not complete: 1.")
+
+    start_with_another_log(third)
+    forked = Page(cluster, nodes=[first])
+    for question in ("log", "keys", "logins", "erasure"):
+        forked.says(question, "attention", "The audit log is not whole")
+    forked.lacks("log", "The chain is whole")
+    assert not {"Copies", "Failed logins"} & set(forked.tables)
+
+    second.kill()
+    assert cluster.strongroom("put", "a", "b", "--timeout", "1", nodes=[first], check=False).returncode != 0
+    alone = wait_page(cluster, "zones", "hears from no leader", "--timeout", "1", nodes=[first])
+    alone.says("zones", "attention", "hears from no leader")
+    assert "Zones" not in alone.tables
+
+
+def test_what_is_not_set_up_needs_attention(one_node):
+    one_node.start()
+    page = Page(one_node)
+    for question, text in (("log", "audit is off"), ("logins", "audit is off"), ("restores", "no backups"),
+                           ("zones", "stops"), ("access", "Authentication is off"), ("erasure", "No subjects")):
+        page.says(question, "attention", text)
+    assert "Failed logins" not in page.tables
+    page.says("record", "ok", "Not asked.")
+    assert "any client may remove members" in one_node.nodes[0].log()
+
+
+def test_a_long_table_says_what_it_leaves_out(one_node):
+    audited.configure(one_node.nodes)
+    one_node.start()
+    audited.wait_on(one_node)
+    request = messages.PutRequest(key=b"person/1")
+    with one_node.nodes[0].channel() as channel:
+        put = erasing.method(channel, "/etcdserverpb.KV/Put", request)
+        revisions = sorted(call.result().header.revision for _ in range(20)
+                           for call in [put.future(request, timeout=PATIENCE_S) for _ in range(50)])
+        Page(one_node, "--record", "person/1").lacks("record", "the newest")
+        revisions.append(put(request, timeout=PATIENCE_S).header.revision)
+    page = Page(one_node, "--record", "person/1")
+    page.says("record", "ok", "Calls: these are the newest 1000 of 1001.")
+    assert [row["revision"] for row in page["Calls"]] == revisions[1:]

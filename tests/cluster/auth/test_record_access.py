@@ -1,0 +1,218 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every call that observes or changes a record: it needs permission, and an audit entry names the record.
+
+Each row also runs right after its prefix was added to the audit policy, and before the audit has begun.
+The commands that import, export, or restore records have tables of their own.
+"""
+
+import collections
+import contextlib
+import getpass
+import shutil
+import socket
+
+import grpc
+import pytest
+
+from harness import messages as m
+from harness.audit.cluster import configure, search, status, verify, wait_on
+from harness.auth.methods import METHODS
+from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.command import Command
+from harness.erasure.cluster import erase  # noqa: F401
+from harness.erasure.cluster import records  # noqa: F401
+from harness.erasure.cluster import start_with_subjects  # noqa: F401
+from harness.erasure.cluster import there  # noqa: F401
+
+LEASE, MISSING_LEASE = 7, 8
+# reads: it returns something of the record that only a reader may know.
+Way = collections.namedtuple("Way", "name method request reads")
+
+
+def put(key, **more):
+    return m.RequestOp(request_put=m.PutRequest(key=key, **more))
+
+
+def ways(prefix):
+    """In an order in which each call finds what it needs."""
+    key, end, election = prefix + b"1", prefix + b"2", prefix + b"e"
+    get = m.RequestOp(request_range=m.RangeRequest(key=key))
+    compare = m.Compare(key=key, target="VALUE", result="LESS", value=b"guess")
+    padding = [m.Compare(key=b"scratch/%d" % i + b"x" * 400) for i in range(4)]
+    failing = [put(b"scratch/a", lease=MISSING_LEASE)]
+    delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"scratch/x", range_end=b"scratch/y"))
+    leader = m.LeaderKey(name=election, key=election + b"/%x" % LEASE, lease=LEASE)
+    return [Way(*row) for row in (
+        ("put", "KV/Put", m.PutRequest(key=key, lease=LEASE), False),
+        ("put with prev_kv", "KV/Put", m.PutRequest(key=key, lease=LEASE, prev_kv=True), True),
+        ("failing put", "KV/Put", m.PutRequest(key=key + b"/none", ignore_value=True), False),
+        ("get", "KV/Range", m.RangeRequest(key=key), True),
+        ("serializable get", "KV/Range", m.RangeRequest(key=key, serializable=True), True),
+        ("old revision", "KV/Range", m.RangeRequest(key=key, revision=1), True),
+        ("count", "KV/Range", m.RangeRequest(key=key, range_end=end, count_only=True), True),
+        ("keys", "KV/Range", m.RangeRequest(key=key, range_end=end, keys_only=True), True),
+        ("stream", "KV/RangeStream", m.RangeRequest(key=key, range_end=end), True),
+        ("watch", "Watch/Watch", m.WatchRequest(create_request=m.WatchCreateRequest(key=key)), True),
+        ("compare", "KV/Txn", m.TxnRequest(compare=[compare]), True),
+        ("compare and write", "KV/Txn", m.TxnRequest(compare=[compare], success=[put(b"scratch/a")]), True),
+        ("compare and weigh", "KV/Txn", m.TxnRequest(compare=[compare], success=[delete_many]), True),
+        ("compare and fail", "KV/Txn", m.TxnRequest(compare=[compare], success=failing, failure=failing), True),
+        ("padded compare and fail", "KV/Txn",
+         m.TxnRequest(compare=[*padding, compare], success=failing, failure=failing), True),
+        ("nested get", "KV/Txn",
+         m.TxnRequest(success=[put(b"scratch/a"), m.RequestOp(request_txn=m.TxnRequest(success=[get]))]), True),
+        ("put in a transaction", "KV/Txn", m.TxnRequest(success=[put(key, lease=LEASE)]), False),
+        ("keys of a lease", "Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=LEASE, keys=True), True),
+        ("hash of keys", "Maintenance/HashKV", m.HashKVRequest(), True),
+        ("hash", "Maintenance/Hash", m.HashRequest(), True),
+        ("export", "Maintenance/Snapshot", m.SnapshotRequest(), True),
+        ("lock", "v3lockpb.Lock/Lock", m.LockRequest(name=prefix + b"l", lease=LEASE), True),
+        ("unlock", "v3lockpb.Lock/Unlock", m.UnlockRequest(key=prefix + b"l/%x" % LEASE), True),
+        ("campaign", "v3electionpb.Election/Campaign", m.CampaignRequest(name=election, lease=LEASE), True),
+        ("leader", "v3electionpb.Election/Leader", m.LeaderRequest(name=election), True),
+        ("observe", "v3electionpb.Election/Observe", m.LeaderRequest(name=election), True),
+        ("failing proclaim", "v3electionpb.Election/Proclaim", m.ProclaimRequest(leader=leader), True),
+        ("resign", "v3electionpb.Election/Resign", m.ResignRequest(leader=leader), True),
+        ("revoke", "Lease/LeaseRevoke", m.LeaseRevokeRequest(ID=LEASE), False),
+        ("delete", "KV/DeleteRange", m.DeleteRangeRequest(key=key, range_end=end), False),
+        ("delete with prev_kv", "KV/DeleteRange", m.DeleteRangeRequest(key=key, prev_kv=True), True))]
+
+
+def path_of(method):
+    return method if "." in method else f"etcdserverpb.{method}"
+
+
+def error_of(channel, method, request):
+    """The error text of the first answer, or ""."""
+    call = channel.unary_stream(f"/{path_of(method)}")(request.SerializeToString(), timeout=PATIENCE_S)
+    try:
+        answer = next(call)
+        return m.WatchResponse.FromString(answer).cancel_reason if method == "Watch/Watch" else ""
+    except grpc.RpcError as error:
+        return error.details()
+    finally:
+        call.cancel()
+
+
+def test_the_table_has_every_method_of_the_services_with_records():
+    services = ("etcdserverpb.KV/", "etcdserverpb.Watch/", "etcdserverpb.Lease/", "v3lockpb.", "v3electionpb.")
+    served = {method for method, _, _ in METHODS if method.startswith(services)}
+    untested = {method.split("/")[1] for method in served - {path_of(way.method) for way in ways(b"")}}
+    assert untested == {"Compact", "LeaseGrant", "LeaseKeepAlive", "LeaseLeases"}  # they name no record
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory):
+    """app may do everything. ops is an administrator, too, but may only read and write scratch/."""
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("access"), 1)) as cluster:
+        cluster.pki.client("ops")
+        cluster.nodes[0].administrators = ["app", "ops"]
+        configure(cluster.nodes)
+        cluster.start()
+        wait_on(cluster)
+        for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
+                      "user grant-role app root", "role add export", "user grant-role app export",
+                      "user add ops --no-password", "role add ops", "user grant-role ops ops",
+                      "role grant-permission ops readwrite scratch/ --prefix", "auth enable"):
+            cluster.strongroom(*words.split())
+        yield cluster
+
+
+@pytest.mark.parametrize("prefix", ["person/", "ward/"], ids=["configured", "added by a reload"])
+def test_every_way_is_authorized_and_audited(guarded, prefix):
+    node, = guarded.nodes
+    if prefix not in node.audit["reads"]:
+        configure([node], reads=[*node.audit["reads"], prefix])
+        guarded.strongroom("reload")
+    spans = {}
+    with node.channel() as app, guarded.channel(node.client_port, "ops") as ops:
+        assert not error_of(app, "Lease/LeaseGrant", m.LeaseGrantRequest(ID=LEASE, TTL=600))
+        first = status(guarded)["log"]["last"]
+        for way in ways(prefix.encode()):
+            denial = error_of(ops, way.method, way.request)
+            assert "permission denied" in denial or "role `export`" in denial, way.name
+            assert bool(error_of(app, way.method, way.request)) == ("fail" in way.name), way.name
+            # A write follows the entries of both calls in the log, and marks their end.
+            assert not error_of(app, "KV/Put", m.PutRequest(key=b"mark/" + way.name.encode()))
+    for mark in search(guarded, "--prefix", "mark/", "--operation", "put"):
+        if mark["entry"] > first:
+            spans[mark["keys"][0]["key"].removeprefix("mark/")] = range(first + 1, mark["entry"])
+            first = mark["entry"]
+    naming = {entry["entry"] for entry in search(guarded, "--prefix", prefix) if entry["user"] == "app"}
+    denied = {entry["entry"] for entry in search(guarded, "--user", "ops", "--refused")}
+    for way in ways(prefix.encode()):
+        assert naming.intersection(spans[way.name]) and denied.intersection(spans[way.name]), way.name
+
+
+def test_no_way_reads_before_the_audit_has_begun(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 3)) as cluster:
+        configure(cluster.nodes)
+        cluster.bootstrap()
+        node = cluster.nodes[0]
+        node.start()
+        wait_for(node.status, "the node to answer")
+        with node.channel() as channel:
+            for way in ways(b"person/"):
+                if way.reads:
+                    expected = "not there yet" if way.method == "Watch/Watch" else "the audit has not begun"
+                    assert expected in error_of(channel, way.method, way.request), way.name
+
+
+@pytest.mark.parametrize("words, use", [(["import", "-"], "put"), (["export", "person/file/"], "read")],
+                         ids=["import", "export"])
+def test_files_of_records_are_authorized_and_audited(guarded, words, use):
+    line = b'{"key": "person/file/1", "value": "x"}\n'
+    first = status(guarded)["log"]["last"]
+    ops = ["--cert", guarded.pki.path("ops.crt"), "--key", guarded.pki.path("ops.key")]
+    assert "permission denied" in Command(guarded).fails(1, *words, *ops, stdin=line)
+    Command(guarded)(*words, stdin=line)
+    found = {(entry["user"], entry["outcome"] in ("ok", "admitted"))
+             for entry in search(guarded, "--key", "person/file/1")
+             if entry["entry"] > first and use in [key["use"] for key in entry["keys"]]}
+    assert found == {("ops", False), ("app", True)}
+
+
+# The arguments that create a new cluster, and the entries about person/1/a that it then has. They are authorized by the
+# recovery key (test_restore.py) and by the role `export` (the table above).
+NEW_CLUSTERS = {
+    "import": (["import", "--from", "{path}/snapshot"], ["import"]),
+    "restore": (["restore", "--at", "{revision}"], ["put", "restore"]),
+    "restore to before an erasure": (["restore", "--at", "{revision}"], ["put", "restore", "restore.delete"]),
+    "restore without the keys": (["restore", "--at", "{revision}", "--drop-keyless"], ["put", "restore", "restore.delete"]),
+}
+
+
+@pytest.mark.parametrize("name", NEW_CLUSTERS)
+def test_a_new_cluster_records_the_account_and_what_was_deleted(there, name):  # noqa: F811
+    cluster = there.cluster
+    del cluster.nodes[1:]
+    [node] = cluster.nodes
+    configure([node])
+    start_with_subjects(cluster)
+    wait_on(cluster)
+    cluster.put("person/1/a", "x")
+    revision = there.wait_shipped()
+    if name == "import":
+        cluster.etcdctl("snapshot", "save", there.path / "snapshot")
+    if "erasure" in name:
+        assert erase(cluster, "person/1/")["complete"]
+    there.end()
+    if "without the keys" in name:
+        shutil.rmtree(there.target / "subjects")
+    words, expected = NEW_CLUSTERS[name]
+    source = [] if name == "import" else ["--from", there.url, "--recovery-key", there.key]
+    cluster.strongroom(*(word.format(path=there.path, revision=revision) for word in words), *source,
+                       "--config", node.config_path)
+    there.start()
+    wait_for(lambda: status(cluster)["policy"]["enabled"] and status(cluster)["log"], "the audit to begin")
+
+    entries = [entry for entry in search(cluster, "--key", "person/1/a") if entry["operation"] in expected]
+    assert [entry["operation"] for entry in entries] == expected
+    for entry in entries[name != "import":]:
+        assert (entry["certificate"], entry["address"]) == (f"local:{getpass.getuser()}", socket.gethostname())
+    if name != "import":
+        assert "recovery_key=" in entries[1]["detail"]
+    if expected[-1] == "restore.delete":
+        assert entries[-1]["detail"] == ("cause=erased" if "erasure" in name else "cause=keyless")
+    assert bool(records(node)) == (expected[-1] != "restore.delete")
+    verify(cluster)

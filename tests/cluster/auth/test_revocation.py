@@ -1,0 +1,200 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Revocation lists and separate CAs, on every port, and what a node says that it has loaded."""
+
+import shutil
+import signal
+import subprocess
+from contextlib import closing, suppress
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.hashes import SHA256
+
+from harness import messages
+from harness.audit import cluster as audited
+from harness.audit.report import Page
+from harness.auth.tls import connect, is_served
+from harness.cluster import PATIENCE_S, Pki, wait_for
+from harness.command import told
+from harness.faults import inject as faults
+from harness.runbook import Runbook
+from harness.settings import configure, reload, soak_only
+from harness.snapshot import lagging  # noqa: F401
+
+
+def with_lists(node, expired="refuse"):
+    tls = {**node.config()["client"]["tls"], "crl": node.dir / "crl", "crl_expired": expired}
+    return {f"{port}.tls": tls for port in ("client", "peer", "admin")}
+
+
+@pytest.fixture
+def node(one_node):
+    [node] = one_node.nodes
+    one_node.pki.client("lost")
+    one_node.pki.make("crl")
+    (node.dir / "crl").write_bytes(one_node.pki.read("ca.crl"))
+    configure(node, with_lists(node))
+    return node
+
+
+def revoke(node, name):
+    pki = node.cluster.pki
+    Runbook(node.cluster, "revoke", node, PKI=pki.dir, LOST=pki.path(f"{name}.crt"), CRL=node.dir / "crl").run()
+
+
+def test_a_revoked_client_loses_connections_and_sessions(node):
+    node.cluster.start()
+    lost, good = (node.cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
+    ports = (node.client_port, node.admin_port)
+    first, page, innocent = (*(connect(lost, port) for port in ports), connect(good, node.client_port))
+    session = first.session
+    resumed = connect(lost, node.client_port, session)
+    innocent = connect(good, node.client_port, innocent.session)
+    assert resumed.session_reused and innocent.session_reused and is_served(page)
+    revoke(node, "lost")
+    assert not is_served(resumed) and not is_served(page) and is_served(innocent)
+    with suppress(ConnectionError):
+        assert first.recv(1) == b""  # it need not speak to be closed
+    assert not connect(lost, node.client_port, session)
+    assert all(connect(good, port) and not connect(lost, port) for port in ports)
+    assert node.stop() == 0
+
+
+@pytest.mark.parametrize("expired", ["refuse", "warn"])
+def test_a_list_that_has_expired(node, expired):
+    cluster = node.cluster
+    faults.give_clocks(cluster)
+    configure(node, with_lists(node, expired))
+    cluster.start()
+    revoke(node, "lost")
+    lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
+    faults.set_clock(node, 365 * 86400 - 200)
+    assert Page(cluster, env=node.environment).answers["tls"]["verdict"] == "ok"  # by the node's clock
+    before = connect(good, node.client_port)
+    faults.set_clock(node, 365 * 86400 + 1)  # its ticket is still good
+    assert bool(connect(good, node.client_port, before.session)) == (expired == "warn")
+    for port in (node.client_port, node.admin_port):
+        assert bool(connect(good, port)) == (expired == "warn") and not connect(lost, port)
+    assert is_served(before)
+    if expired == "warn":
+        assert "revocation list of the peer port has ended" in cluster.strongroom("status").stdout
+        page = Page(cluster, env=node.environment)
+        for port in ("client", "peer", "admin"):
+            page.says("tls", "attention", f"A revocation list of n1 {port} has expired.")
+
+
+def test_a_revoked_member_has_no_link_in_either_direction(cluster):
+    judge, other, revoked = cluster.nodes
+    cluster.pki.make("revoke", cluster.pki.path("n3.crt"))
+    reload(judge, {"peer.tls.crl": cluster.pki.path("ca.crl")})
+    for node, text in ((judge, "other side: certificate revoked"), (revoked, "alert certificate revoked")):
+        wait_for(lambda: any(text in line and "direction=out" in line for line in node.log().splitlines()), text)
+    cluster.put("k", "v", nodes=[other])
+
+
+@soak_only
+def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
+    cluster, follower = lagging
+    others = [node for node in cluster.nodes if node is not follower]
+    slow = {"image.bytes_per_second": 1 << 20}
+    for node in others:
+        reload(node, slow)
+    follower.start()
+    wait_for(lambda: list(follower.data_dir.glob("incoming/**/data.mdb")), "the transfer")
+    reload(follower, {"cluster.sealers": ["app"], "client.loops": 1})
+    cluster.pki.make("revoke", cluster.pki.path(f"{follower.name}.crt"))
+    for node in others:
+        reload(node, {**slow, "peer.tls.crl": cluster.pki.path("ca.crl")})
+    wait_for(lambda: any("other side is no longer trusted" in node.log() for node in others), "its end")
+    for node in others:
+        reload(node, {})
+    wait_for(lambda: cluster.can_read(follower), "the snapshot")
+    [result] = told(cluster, "reload", "--only", nodes=[follower])  # it has started anew meanwhile
+    assert (result["changed"], result["needs_restart"]) == ([], ["client.loops"])
+
+
+def test_clients_get_a_ca_of_their_own(one_node):
+    [node] = one_node.nodes
+    one_node.start()
+    theirs = Pki(one_node.dir / "clients")
+    theirs.client("app")
+    member, client = one_node.tls_context("n1", alpn=()), one_node.tls_context(pki=theirs, alpn=())
+    with closing(connect(member, node.client_port)) as before:
+        assert not connect(client, node.client_port)
+        reload(node, {"client.tls.ca": theirs.path("ca.crt")})
+        assert connect(client, node.client_port) and not connect(member, node.client_port)
+        wait_for(lambda: not is_served(before), "the connection of the dropped CA to end")
+    connect(one_node.tls_context(pki=theirs, alpn=["strongroom-peer"]), node.peer_port)
+    wait_for(lambda: any("part=peer" in line and "issuer" in line for line in node.log().splitlines()), "a refusal")
+
+
+def test_lists_that_are_wrong_are_refused(node):
+    pki, foreign = node.cluster.pki, Pki(node.dir / "foreign")
+    foreign.make("crl")
+    good = pki.read("ca.crl")
+    for content in (b"", good[:200], good + good[:200], foreign.read("ca.crl")):
+        (node.dir / "crl").write_bytes(content)
+        assert "revocation list" in node.run_once("--check").stderr
+    with pytest.raises(subprocess.CalledProcessError):
+        foreign.make("revoke", pki.path("app.crt"))
+
+
+def test_files_that_were_refused_never_come_into_force(node):
+    cluster, pki = node.cluster, node.cluster.pki
+    settings = {**with_lists(node), "audit.enabled": True}
+    configure(node, settings)
+    cluster.start()
+    audited.wait_on(cluster)
+    older = pki.read("ca.crl")
+    revoke(node, "lost")
+    fingerprint = x509.load_pem_x509_crl(pki.read("ca.crl")).fingerprint(SHA256()).hex()
+    wait_for(lambda: fingerprint in str(audited.search(cluster)), "the list in the audit")
+    (node.dir / "crl").write_bytes(older)
+    assert "older than the one in force" in reload(node, settings, check=False)["error"]
+    cluster.strongroom("key", "rotate", "data")
+    wait_for(lambda: "going on with the old" in node.log().partition("stopped to start anew")[2], "a new start")
+    lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
+    assert connect(good, node.client_port) and not connect(lost, node.client_port)
+    pki.node("n2")
+    for source, to in (("ca.crl", node.dir / "crl"), ("n2.crt", pki.path("n1.crt")), ("n2.key", pki.path("n1.key"))):
+        shutil.copy(pki.path(source), to)
+    wait_for(lambda: "does not name this node" in node.log(), "another node's pair to be refused")
+
+
+def test_a_sealed_node_takes_a_list_that_revokes_its_own_certificate(node):
+    configure(node, {**with_lists(node), "admin.tls.crl": node.cluster.pki.path("ca.crl")})
+    node.cluster.start()
+    node.process.send_signal(signal.SIGUSR2)
+    wait_for(lambda: 'msg="sealed"' in node.log(), "the seal")
+    own, good = (node.cluster.tls_context(name, alpn=()) for name in ("n1", "app"))
+    wait_for(lambda: connect(own, node.admin_port), "its admin port")
+    node.cluster.pki.make("revoke", node.cluster.pki.path("n1.crt"))
+    wait_for(lambda: "took new files" in node.log(), "the list")
+    assert connect(good, node.admin_port) and not connect(own, node.admin_port)
+    assert node.stop() == 0
+
+
+def test_a_node_tells_what_it_has_loaded(node):
+    pki = node.cluster.pki
+    node.cluster.start()
+    pki.client("third")
+    for name in ("lost", "third", "lost"):
+        revoke(node, name)
+    (node.dir / "crl").write_text("not loaded")
+    with node.channel() as channel:
+        answer = channel.unary_unary("/strongroom.v1.Node/TlsStatus")(b"", timeout=PATIENCE_S)
+    ports = messages.TlsStatusResponse.FromString(answer).ports
+    own, ca = (x509.load_pem_x509_certificate(pki.read(name)) for name in ("n1.crt", "ca.crt"))
+    crl = x509.load_pem_x509_crl(pki.read("ca.crl"))
+    assert crl.is_signature_valid(ca.public_key())
+    assert [port.name for port in ports] == ["client", "peer", "admin"]
+    for port in ports:
+        assert port.versions == ["TLSv1.3"] and port.suites == ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384"]
+        assert [(one.subject, int(one.serial, 16), one.sha256) for one in (*port.chain, *port.cas)] == [
+            (one.subject.rfc4514_string(), one.serial_number, one.fingerprint(SHA256()).hex()) for one in (own, ca)]
+        assert [(one.number, one.revoked, one.sha256) for one in port.revocation_lists] == [
+            ("04", 2, crl.fingerprint(SHA256()).hex())]
+    for suite in (*ports[2].suites, "TLS_CHACHA20_POLY1305_SHA256"):  # this port has another library
+        shown = subprocess.run(["openssl", "s_client", "-connect", ports[2].listen, "-ciphersuites", suite],
+                               input="", capture_output=True, text=True, check=False).stdout
+        assert (f"Cipher is {suite}" in shown) == (suite in ports[2].suites)

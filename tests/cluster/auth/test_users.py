@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Users and roles by Debian's etcdctl and python3-etcd3, on three nodes."""
+
+import concurrent.futures
+import contextlib
+import subprocess
+import time
+
+import etcd3
+import grpc
+import pytest
+from etcd3 import etcdrpc
+
+from harness.auth.users import ROOT, setup_users
+from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.search import found_in
+
+READER = ("--user", "reader:rrr")
+WRITER = ("--user", "writer:www")
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("guarded"), 3)
+    try:
+        cluster.start()
+        setup_users(cluster)
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def refused(cluster, text, *arguments, **options):
+    result = cluster.etcdctl(*arguments, check=False, **options)
+    assert result.returncode != 0, result.stdout
+    assert text in result.stderr, result.stderr
+
+
+def test_who_may_read_and_write(guarded):
+    guarded.etcdctl(*WRITER, "put", "care/a", "1")
+    for node in guarded.nodes:
+        assert guarded.etcdctl(*READER, "get", "care/a", "--print-value-only",
+                               nodes=[node]).stdout == "1\n"
+        refused(guarded, "permission denied", *READER, "put", "care/a", "2", nodes=[node])
+        refused(guarded, "permission denied", *READER, "get", "other", nodes=[node])
+        refused(guarded, "permission denied", *READER, "get", "", "--prefix", nodes=[node])
+        refused(guarded, "user name is empty", "get", "care/a", nodes=[node])
+        refused(guarded, "authentication failed, invalid user ID or password",
+                "--user", "reader:wrong", "get", "care/a", nodes=[node])
+    guarded.etcdctl(*ROOT, "put", "other", "1")
+
+
+def connect(cluster, node, **login):
+    pki = cluster.pki
+    return etcd3.client(host="127.0.0.1", port=node.client_port, ca_cert=pki.path("ca.crt"),
+                        cert_cert=pki.path("app.crt"), cert_key=pki.path("app.key"),
+                        timeout=PATIENCE_S, **login)
+
+
+def token_of(cluster, node, name, password):
+    stub = etcdrpc.AuthStub(cluster.channel(node.client_port))
+    return stub.Authenticate(etcdrpc.AuthenticateRequest(name=name, password=password),
+                             timeout=PATIENCE_S).token
+
+
+def test_a_remembered_answer_is_for_its_user_alone(guarded):
+    node = guarded.nodes[0]
+
+    def put(user, password, key):
+        metadata = [("token", token_of(guarded, node, user, password)), ("strongroom-request-id", "ab" * 16)]
+        return etcdrpc.KVStub(node.channel()).Put(etcdrpc.PutRequest(key=key, prev_kv=True), metadata=metadata,
+                                                  timeout=PATIENCE_S).prev_kv.value
+    guarded.etcdctl(*ROOT, "put", "hidden", "secret")
+    assert put("root", "open sesame", b"hidden") == b"secret"
+    assert put("writer", "www", b"care/new") == b""
+    assert put("root", "open sesame", b"hidden") == b"secret"
+
+
+def test_a_replay_needs_the_permissions_of_its_request(guarded):
+    node = guarded.nodes[0]
+    guarded.etcdctl(*ROOT, "put", "lent", "secret")
+    guarded.etcdctl(*ROOT, "role", "grant-permission", "writer", "read", "lent")
+
+    def read(key, *metadata):
+        request = etcdrpc.TxnRequest(success=[{"request_range": {"key": key}}, {"request_put": {"key": b"care/seen"}}])
+        metadata = [("token", token_of(guarded, node, "writer", "www")), *metadata]
+        return etcdrpc.KVStub(node.channel()).Txn(request, metadata=metadata, timeout=PATIENCE_S)
+    attempts = ([("strongroom-request-id", "cd" * 16)],
+                [("strongroom-request-id", "ce" * 16), ("strongroom-request-tag", "01" * 16)])
+    for metadata in attempts:
+        assert read(b"lent", *metadata).responses[0].response_range.kvs[0].value == b"secret"
+    guarded.etcdctl(*ROOT, "role", "revoke-permission", "writer", "lent")
+    for metadata in attempts:
+        for key, error in ((b"lent", "permission denied"), (b"care/harmless", "already used")):
+            with pytest.raises(grpc.RpcError, match=error):
+                read(key, *metadata)
+
+
+def test_request_ids_with_passwords(guarded):
+    stubs = [etcdrpc.AuthStub(node.channel()) for node in guarded.nodes]
+    once = ("strongroom-request-id", "00112233-4455-6677-8899-aabbccddeeff")
+    root = {"metadata": [("token", token_of(guarded, guarded.nodes[0], "root", "open sesame")), once],
+            "timeout": PATIENCE_S}
+    for stub in stubs:  # each node hashes it again
+        stub.UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="first"), **root)
+    with pytest.raises(grpc.RpcError, match="already used"):
+        stubs[0].UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="second"), **root)
+    for stub in stubs:  # a login ignores the ID: each token is valid
+        token = stub.Authenticate(etcdrpc.AuthenticateRequest(name="retried", password="first"), metadata=[once],
+                                  timeout=PATIENCE_S).token
+        stub.UserGet(etcdrpc.AuthUserGetRequest(name="retried"), metadata=[("token", token)], timeout=PATIENCE_S)
+    stubs[0].UserDelete(etcdrpc.AuthUserDeleteRequest(name="retried"), metadata=root["metadata"][:1], timeout=PATIENCE_S)
+
+
+def get(cluster, node, token, key):
+    stub = etcdrpc.KVStub(cluster.channel(node.client_port))
+    return stub.Range(etcdrpc.RangeRequest(key=key), metadata=[("token", token)],
+                      timeout=PATIENCE_S).kvs
+
+
+def serves(cluster, node, token):
+    try:
+        get(cluster, node, token, b"care/a")
+        return True
+    except grpc.RpcError as error:  # it starts; but a token that is none any more will not do
+        assert error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+        return False
+
+
+def test_python_etcd3_logs_in(guarded):
+    client = connect(guarded, guarded.nodes[0], user="writer", password="www")
+    client.put("care/py", "1")
+    assert client.get("care/py")[0] == b"1"
+    with pytest.raises(Exception, match="permission denied"):
+        client.put("other", "1")
+    client.close()
+
+
+def test_a_token_works_everywhere_and_survives_a_restart(guarded):
+    """Nothing of it, nor of any password, is on a disk or in a log."""
+    tokens = [token_of(guarded, node, "writer", "www") for node in guarded.nodes]
+    for token in tokens:
+        for node in guarded.nodes:  # at once: a node that has not heard of it catches up
+            get(guarded, node, token, b"care/a")
+    for node in guarded.nodes:
+        assert node.stop() == 0, node.log()
+    for node in guarded.nodes:
+        for needle in (b"open sesame", *(token.encode() for token in tokens)):
+            for directory in (node.data_dir, node.log_path.parent):
+                assert found_in(directory, needle) == []
+    for node in guarded.nodes:
+        node.start()
+    for node in guarded.nodes:
+        wait_for(lambda node=node: serves(guarded, node, tokens[0]), f"{node.name} to serve")
+
+
+def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 1, login={"token_age_ms": 2000})) as cluster:
+        cluster.start()
+        setup_users(cluster)
+        revision = cluster.etcdctl_json(*WRITER, "put", "care/a", "first")["header"]["revision"]
+        command = cluster.etcdctl_command(*READER, "watch", "care/a", "--rev", str(revision))
+        with subprocess.Popen(["timeout", str(PATIENCE_S), *command], stdout=subprocess.PIPE, text=True) as watch:
+            try:
+                assert [watch.stdout.readline() for _ in range(3)][2] == "first\n"
+                with cluster.nodes[0].channel() as channel:  # this token is no older than etcdctl's
+                    token = etcdrpc.AuthStub(channel).Authenticate(
+                        etcdrpc.AuthenticateRequest(name="reader", password="rrr"), timeout=PATIENCE_S).token
+                    request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(key=b"care/a"))
+                    with pytest.raises(grpc.RpcError, match="log in again"):
+                        list(etcdrpc.WatchStub(channel).Watch(iter([request]), metadata=[("token", token)],
+                                                              timeout=PATIENCE_S))
+                cluster.etcdctl(*WRITER, "put", "care/a", "second")
+                assert [watch.stdout.readline() for _ in range(3)][2] == "second\n"
+            finally:
+                watch.terminate()
+
+
+def test_simultaneous_logins_succeed_or_can_be_retried(guarded):
+    guarded.etcdctl(*ROOT, "user", "add", "crowd:only-for-tests")
+    stub = etcdrpc.AuthStub(guarded.channel(guarded.nodes[0].client_port))
+    request = etcdrpc.AuthenticateRequest(name="crowd", password="only-for-tests")
+    logins = [stub.Authenticate.future(request, timeout=PATIENCE_S) for _ in range(150)]
+    assert {login.code() for login in logins} <= {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
+
+
+def test_a_flood_of_logins_does_not_stop_others(guarded):
+    """Wrong passwords of users that do not exist, from 64 at a time, while others read."""
+    node = guarded.nodes[0]
+    token = token_of(guarded, node, "writer", "www")
+    stub = etcdrpc.AuthStub(guarded.channel(node.client_port))
+    until = time.monotonic() + 3
+
+    def guess(number):
+        errors = set()
+        while time.monotonic() < until:
+            request = etcdrpc.AuthenticateRequest(name=f"nobody{number}", password="guess")
+            errors.add(stub.Authenticate.future(request, timeout=PATIENCE_S).exception().details())
+        return errors
+
+    with concurrent.futures.ThreadPoolExecutor(64) as pool:
+        guesses = [pool.submit(guess, number) for number in range(64)]
+        reads = 0
+        while time.monotonic() < until:
+            get(guarded, node, token, b"care/a")
+            reads += 1
+        errors = set().union(*(guess.result() for guess in guesses))
+    assert errors <= {"etcdserver: authentication failed, invalid user ID or password",
+                      "strongroom: too many passwords wait to be checked: try again", "etcdserver: request timed out"}
+    assert reads > 10

@@ -1,0 +1,273 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a cluster ships to a directory, by itself: on a schedule, whoever is killed meanwhile."""
+
+import json
+import os
+import shutil
+import subprocess
+import time
+
+from harness.backup.local import shipping  # noqa: F401
+from harness.backup.local import DAY_MS
+from harness.cluster import STRONGROOM, wait_for
+from harness.faults.inject import CLOCK_SHIFT
+
+SLOT_MS = DAY_MS // 5  # by default
+
+
+def shift_clocks(shipping, shift_ms):
+    path = shipping.cluster.dir / "clock"
+    path.touch()
+    with open(path, "r+b") as file:  # nodes that run have it before their eyes
+        file.write((shift_ms * 1000000).to_bytes(8, "little", signed=True))
+    for node in shipping.cluster.nodes:
+        node.environment = {"LD_PRELOAD": str(CLOCK_SHIFT), "STRONGROOM_CLOCK_SHIFT": str(path)}
+
+
+def kill_the_shipper(there):
+    """As soon as somebody ships; the sequence that it had, or None if it was done by then."""
+    ids = {there.member(node): node for node in there.cluster.nodes}
+    claim = wait_for(lambda: (status := there.status()["snapshots"]).get("claimed_by") and status,
+                     "somebody to ship", timeout=120)
+    node, sequence = ids[claim["claimed_by"]], claim["claimed_sequence"]
+    before = {one["sequence"] for one in there.list()}
+    node.kill()
+    found = there.wait_snapshots(len(before) + (sequence not in before))
+    node.start()
+    there.cluster.wait_ready()
+    if any(one["sequence"] == sequence for one in found):
+        return None
+    assert ids[found[-1]["member"]] is not node  # somebody else made it
+    assert found[-1]["sequence"] > sequence
+    return sequence
+
+
+def test_a_day_and_the_shipper_killed_during_three(shipping):
+    """Five a day, as they are by default; the wall clocks go from one to the next."""
+    # A second or two each, so that there is a time to be killed in.
+    there = shipping(target={"bytes_per_second": 400000})
+    cluster = there.cluster
+    start_ms = (SLOT_MS // 2 - int(time.time() * 1000)) % SLOT_MS  # far from the next one
+    shift_clocks(there, start_ms)
+    cluster.start()
+    for i in range(12):
+        cluster.put(f"record-{i}", os.urandom(60000).hex())
+    there.wait_snapshots(1)
+    killed, slots = [], 0
+    while len(killed) < 3 or slots < 5:
+        slots += 1
+        made = len(there.list())
+        shift_clocks(there, start_ms + slots * SLOT_MS)
+        if len(killed) < 3:
+            sequence = kill_the_shipper(there)
+            killed += [sequence] if sequence is not None else []
+        found = there.wait_snapshots(made + 1)
+        assert len(found) == made + 1  # one for each slot
+    assert len({one["begun_ms"] // SLOT_MS for one in found}) == slots + 1
+    assert len({one["sequence"] for one in found}) == len(found)
+    assert [one["revision"] for one in found] == sorted(one["revision"] for one in found)
+    listed = {one["sequence"] for one in found}
+    assert not listed & set(killed)
+    wait_for(lambda: {int(name.split("-")[0]) for name in there.objects("snapshots")[0]} == listed,
+             "what the killed ones left to be gone")
+
+
+def test_missed_ones_are_made_up(shipping):
+    there = shipping(every_ms=DAY_MS)
+    cluster = there.cluster
+    shift_clocks(there, 0)
+    cluster.start()
+    first = there.wait_snapshots(1)
+    for node in cluster.nodes:
+        node.kill()
+    shift_clocks(there, 3 * DAY_MS)  # nobody was there for three days
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_ready()
+    found = there.wait_snapshots(2)
+    assert found[-1]["begun_ms"] - first[0]["begun_ms"] > 2 * DAY_MS
+    assert len(there.list()) == 2  # one makes up for all three
+
+
+def test_changes_follow_and_are_told_of(shipping):
+    there = shipping(every_ms=DAY_MS)
+    cluster = there.cluster
+    cluster.start()
+    there.wait_snapshots(1)
+    for i in range(50):
+        cluster.put(f"planted-name-{i}", "planted-value")
+    revision = cluster.revision()
+
+    def is_there():
+        status = there.status(cluster.nodes[0])
+        return status["changes"].get("revision") == revision and status["lag_revisions"] == 0
+
+    wait_for(is_there, "all changes to be shipped")
+    whole, unfinished = there.objects("changes")
+    assert whole and not unfinished
+    for path in there.target.rglob("*"):
+        if path.is_file():
+            data = path.read_bytes()
+            assert b"planted" not in data and b"first" not in data
+    for node in cluster.nodes:
+        def told(node=node):
+            return json.loads(there.page(node, "status"))["offsite"]["targets"][0]
+
+        assert told()["name"] == "far" and told()["count"] == 1
+        wait_for(lambda: told()["unproven"] == 0, "a drill to restore it")
+        metrics = there.page(node, "metrics")
+        assert 'strongroom_offsite_snapshots{target="far",kind="snapshot"} 1\n' in metrics
+        assert 'strongroom_offsite_lag_revisions{target="far",kind="changes"} ' in metrics
+        assert 'strongroom_offsite_failures_total{target="far",kind="snapshot",reason="network"} 0' \
+            in metrics
+    status = cluster.strongroom("snapshot", "status").stdout
+    assert "signed by: SHA256:" in status and "behind: 0 revisions, 0.0 s" in status
+
+
+def test_now(shipping):
+    there = shipping(every_ms=DAY_MS)
+    cluster = there.cluster
+    cluster.start()
+    there.wait_snapshots(1)
+    for node in cluster.nodes:  # whoever is asked, the leader too
+        made = len(there.list())
+        said = cluster.strongroom("snapshot", "now", "--for", "120", nodes=[node]).stdout
+        found = there.list()
+        assert len(found) == made + 1
+        assert said == f"far: snapshot {found[-1]['sequence']}, " \
+                       f"revision {found[-1]['revision']}\n"
+    assert "B  " in cluster.strongroom("snapshot", "list").stdout
+    assert there.command("now", "--no-wait") == {"done": "asked", "target": "far"}
+
+
+def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
+    there = shipping(every_ms=DAY_MS)
+    cluster = there.cluster
+    away = there.target.with_name("away")
+    cluster.start()
+    there.wait_snapshots(1)
+    there.target.rename(away)
+    asked = cluster.strongroom("snapshot", "now", "--for", "1", check=False)
+    assert asked.returncode == 1
+    failure = wait_for(lambda: there.status()["snapshots"].get("failure"), "the failure to be told")
+    assert str(there.target) in failure
+    assert "warning: far: " in cluster.strongroom("snapshot", "now", "--for", "1", check=False).stderr
+    away.rename(there.target)
+    there.wait_snapshots(2)
+    assert there.status()["snapshots"]["failure"] == ""
+
+
+def test_what_need_not_be_kept_goes(shipping):
+    """Without restore tests: where they lag, the last snapshot that they restored stays, too."""
+    there = shipping(every_ms=DAY_MS, drill=False,
+                     retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "changes_days": 0})
+    cluster = there.cluster
+    cluster.start()
+    there.wait_snapshots(1)
+    for _ in range(3):
+        assert there.command("now")["target"] == "far"
+    wait_for(lambda: len(there.list()) == 2, "two snapshots to be left")
+    listed = [one["sequence"] for one in there.list()]
+
+    def are_gone():
+        whole, unfinished = there.objects("snapshots")
+        return [int(name.split("-")[0]) for name in whole] == listed and not unfinished
+
+    wait_for(are_gone, "the others to be gone from the target")
+
+
+def test_a_target_that_is_no_more_is_forgotten(shipping):
+    there = shipping(every_ms=DAY_MS)
+    cluster = there.cluster
+
+    def forget(target):
+        return cluster.strongroom("snapshot", "forget", target, "--json", check=False)
+
+    cluster.start()
+    there.wait_snapshots(1)
+    assert "has no target with this name" in forget("near").stderr
+    assert "far is still in the configuration" in forget("far").stderr
+    for node in cluster.nodes:
+        assert node.stop() == 0
+    there.section["targets"][0]["name"] = "new"
+    there.configure()
+    cluster.start()
+    wait_for(lambda: {one["target"] for one in there.list()} == {"far", "new"}, "both to be known")
+    said = wait_for(lambda: forget("far").stdout, "far to be forgotten")
+    assert json.loads(said) == {"done": "forgotten", "name": "far"}
+    assert {one["target"] for one in there.list()} == {"new"}
+    assert len(there.objects("snapshots")[0]) == 2  # what lies there stays
+
+
+def wait_metric(there, line):
+    wait_for(lambda: any(f"strongroom_offsite_{line}\n" in there.page(node, "metrics")
+                         for node in there.cluster.nodes), line)
+
+
+def pictures(there):
+    return {path: path.read_bytes() for path in there.target.rglob("*.sr?")}
+
+
+def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
+    """All nodes are lost, and provisioning makes them again from the same configuration. The new
+    cluster has another ID. Backups signed by another key are also planted under that ID."""
+    there = shipping(every_ms=DAY_MS, retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0,
+                                                 "changes_days": 0})
+    cluster = there.cluster
+    cluster.start()
+    there.wait_snapshots(1)
+    cluster.put("key", "value")
+    cluster.strongroom("snapshot", "now")
+    for node in cluster.nodes:
+        node.kill()
+    lost, = {path.relative_to(there.target).parts[0] for path in pictures(there)}
+    for node in cluster.nodes:
+        shutil.rmtree(node.data_dir)
+    cluster.bootstrap()
+    shutil.copytree(there.target / lost, there.target / cluster.nodes[0].stored_cluster_id())
+    before = pictures(there)
+    cluster.start()
+    there.wait_snapshots(1)
+    for _ in range(3):
+        cluster.strongroom("snapshot", "now")
+    after = pictures(there)
+    assert all(after.get(path) == data for path, data in before.items())
+    status = there.status()
+    assert status["displaced"]
+    wait_metric(there, 'displaced{target="far",kind="snapshot"} 1')
+    assert any("this one ships beside it" in node.log() for node in cluster.nodes)
+    assert "backups signed by another key" in cluster.strongroom("snapshot", "status").stdout
+    for place in lost, status["place"]:
+        subprocess.run([STRONGROOM, "verify", "--from", f"file://{there.target}", "--cluster", place],
+                       check=True, capture_output=True)
+
+
+def test_what_was_deleted_is_told_and_shipped_again(shipping):
+    there = shipping(every_ms=DAY_MS)
+    there.cluster.start()
+    there.wait_snapshots(1)
+    for path in there.target.rglob("*.sr?"):
+        path.unlink()
+    found = there.wait_snapshots(2)
+    assert found[0]["missing_ms"] > 0 and found[-1]["missing_ms"] == 0
+    assert "MISSING: 1 of them" in there.cluster.strongroom("snapshot", "status").stdout
+    wait_metric(there, 'missing_snapshots{target="far",kind="snapshot"} 1')
+
+
+def test_deleted_changes_are_told(shipping):
+    there = shipping(every_ms=DAY_MS)
+    there.cluster.start()
+    there.wait_snapshots(1)
+    there.cluster.put("key", "value")
+    for path in wait_for(lambda: list(there.target.glob("*/changes/*.srm")), "changes"):
+        path.unlink()
+    there.wait_snapshots(2)
+    wait_metric(there, 'missed_total{target="far",kind="changes"} 1')
+
+
+def test_a_target_in_another_region_is_refused(shipping):
+    there = shipping(every_ms=DAY_MS, regions_allowed=["here"])
+    refused = there.cluster.nodes[0].run_once()
+    assert refused.returncode == 2
+    assert 'offsite.targets[0].region: "elsewhere" is none of offsite.regions_allowed' \
+        in refused.stderr

@@ -1,0 +1,300 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nothing is left of a cluster but what it has shipped, and a recovery key."""
+
+import fcntl
+import os
+import re
+import shutil
+import signal
+import subprocess
+import time
+
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.admin import wait_blocked
+from harness.backup.restore import Shipped, listing, write
+from harness.cluster import PATIENCE_S, STRONGROOM, wait_for
+from harness.command import findings
+from harness.consistency import everything, wait_equal
+
+BUMP = 1000000000
+
+
+@pytest.fixture
+def shipped(tmp_path):
+    there = Shipped(tmp_path)
+    there.cluster.start()
+    yield there
+    there.cluster.close()
+
+
+def read_at(node, revision):
+    """What a client is told that reads as of a revision that it knows."""
+    with node.channel() as channel, pytest.raises(grpc.RpcError) as refused:
+        rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=20)
+    return refused.value.details()
+
+
+def test_a_cluster_comes_back_from_what_it_shipped(shipped):
+    cluster = shipped.cluster
+    write(cluster, 0, 200)
+    shipped.wait_shipped()
+    write(cluster, 200, 50)
+    revision = shipped.wait_shipped()
+    wait_equal(cluster.nodes)
+    before = everything(cluster.nodes[0])
+    shipped.end()
+    node = cluster.nodes[0]
+    stored = listing(shipped.target)
+    files = listing(shipped.path)
+
+    result = shipped.restore("--dry-run")
+    assert result.returncode == 0, result.stderr
+    assert f"up to        revision {revision}" in result.stdout
+    fingerprint = re.search(r"SHA256:[0-9a-f]{64}", result.stdout).group()
+    assert findings(shipped.restore("--dry-run", "-o", "json"))["plan"]["revision"] == revision
+    assert listing(shipped.path) == files  # nothing was changed, or made
+    assert not node.data_dir.exists()
+
+    made = findings(shipped.restore("--to", node.dir / "for-a-program", "-o", "json"))["made"]
+    assert (made["restored_revision"], made["revision"]) == (revision, revision + BUMP)
+
+    result = shipped.restore("--signed-by", fingerprint, "--known", str(revision))
+    assert result.returncode == 0, result.stderr
+    assert f"made {node.data_dir}: member" in result.stdout
+    assert f"revision {revision}, written at" in result.stdout
+    assert "as the manifest says" in result.stdout
+    assert f"at revision {revision + BUMP}, all before it compacted" in result.stdout
+    assert not node.data_dir.with_name(node.data_dir.name + ".restoring").exists()
+    assert listing(shipped.target) == stored
+
+    result = shipped.restore()
+    assert result.returncode == 1 and "is not empty" in result.stderr, result.stderr
+
+    shipped.start()
+    after = everything(node)
+    assert after == (revision + BUMP, before[1])
+    assert "has been compacted" in read_at(node, revision)
+    assert "has been compacted" in read_at(node, revision + 1)
+    cluster.put("after", "1")
+    assert everything(node)[0] == revision + BUMP + 1
+
+    # Others join, and it is a cluster as any.
+    cluster.wait_caught_up()
+    joined = []
+    for name, zone in (("n4", "b"), ("n5", "c")):
+        one = cluster.new_node(name, zone, cluster.dir / f"{name}.token")
+        cluster.strongroom("member", "add", name, "--zone", zone, "--peer-address",
+                           one.peer_address, "--client-url", one.endpoint, "--token-file",
+                           cluster.dir / f"{name}.token", nodes=[node])
+        one.start()
+        joined.append(one)
+        cluster.strongroom("member", "wait", name, nodes=[node])
+    wait_equal([node, *joined])
+    node.kill()
+    cluster.put("without-the-first", "1", nodes=joined)
+    records = [one for one in everything(joined[0])[1] if one[0].startswith(b"k/")]
+    assert records == before[1]
+
+
+def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicate(shipped):
+    first, *others = shipped.nodes
+    write(shipped.cluster, 0, 2)
+    shipped.wait_shipped()
+    cluster_ids = {first.stored_cluster_id()}
+    shipped.end()
+    for _ in range(2):
+        shutil.rmtree(first.data_dir, ignore_errors=True)
+        result = shipped.restore()
+        assert result.returncode == 0, result.stderr
+        cluster_ids.add(first.stored_cluster_id())
+    assert len(cluster_ids) == 3
+    for node in shipped.nodes:
+        node.start()
+    for node in others:
+        wait_blocked(node, int(first.stored_cluster_id(), 16))
+
+
+def test_a_restore_stops_where_it_is_told_to(shipped):
+    cluster = shipped.cluster
+    node = cluster.nodes[0]
+    write(cluster, 0, 30)
+    first = shipped.wait_shipped()
+    time.sleep(2.5)  # marks are made once a second
+    moment = time.time()
+    time.sleep(2.5)
+    write(cluster, 30, 30)
+    last = shipped.wait_shipped()
+    wait_equal(cluster.nodes)
+    shipped.end()
+    when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
+
+    result = shipped.restore("--at", str(last + 1))
+    assert result.returncode == 1
+    assert f"revision {last + 1} is not there: what is there ends at {last}" in result.stderr
+    result = shipped.restore("--at", "2001-01-01T00:00:00Z")
+    assert result.returncode == 1
+    assert "is before the oldest snapshot that is there" in result.stderr, result.stderr
+    result = shipped.restore("--at", "yesterday")
+    assert result.returncode == 2 and "a revision, or a time such as" in result.stderr
+    for parallel in ("0", "33", "all", ""):
+        result = shipped.restore("--parallel", parallel)
+        assert result.returncode == 2 and "this must be a number from 1 to 32" in result.stderr
+    assert not node.data_dir.exists()
+
+    places = {}
+    for name, at, parallel in (("revision", str(first + 7), "1"), ("time", when, "32")):
+        result = shipped.restore("--at", at, "--to", shipped.path / name, "--bump", "0",
+                                 "--parallel", parallel)
+        assert result.returncode == 0, result.stderr
+        places[name] = int(re.search(r"goes on      at revision (\d+)\n", result.stdout).group(1))
+    assert places == {"revision": first + 7, "time": first}
+    node.data_dir = shipped.path / "revision"
+    shipped.start()
+    revision, records = everything(node)
+    assert revision == first + 7
+    assert sorted(key for key, *_ in records) == sorted(
+        [f"k/{i}".encode() for i in range(1, 30)] + [f"k/{30 + i}".encode() for i in range(7)])
+
+
+def test_it_goes_on_after_an_interruption(shipped):
+    cluster = shipped.cluster
+    node = cluster.nodes[0]
+    with cluster.wait_leader().channel() as channel:
+        stub = rpc_pb2_grpc.KVStub(channel)
+        for i in range(40):
+            stub.Put(rpc_pb2.PutRequest(key=f"large/{i}".encode(), value=os.urandom(1000000)),
+                     timeout=60)
+    revision = shipped.wait_shipped()
+    cluster.strongroom("snapshot", "now")
+    wait_for(lambda: len(list(shipped.target.glob("*/snapshots/*.srm"))) >= 2, "a large snapshot",
+             timeout=120)
+    wait_equal(cluster.nodes)
+    before = everything(node)
+    shipped.end()
+    work = node.data_dir.with_name(node.data_dir.name + ".restoring")
+
+    # Again and again, a little later each time, until it has been left in peace for long enough.
+    interrupted = 0
+    for wait_s in (0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.5):
+        with subprocess.Popen(shipped.words(), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True) as process:
+            time.sleep(wait_s)
+            process.terminate()
+            process.communicate(timeout=PATIENCE_S)
+        if process.returncode == 0:
+            break
+        assert process.returncode == -signal.SIGTERM
+        assert not node.data_dir.exists()
+        interrupted += 1
+    assert interrupted > 0
+    if process.returncode != 0:
+        result = shipped.restore()
+        assert result.returncode == 0, result.stderr
+    assert not work.exists()
+    shipped.start()
+    assert everything(node) == (revision + BUMP, before[1])
+
+
+def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
+    cluster = shipped.cluster
+    node = cluster.nodes[0]
+    write(cluster, 0, 20)
+    shipped.wait_shipped()
+    cluster.put("k/last", "1")
+    revision = shipped.wait_shipped()
+    shipped.end()
+    work = node.data_dir.with_name(node.data_dir.name + ".restoring")
+
+    def refused(sentence, *options, code=1, **others):
+        result = shipped.restore(*options, **others)
+        assert result.returncode == code, result.stdout + result.stderr
+        assert sentence in result.stderr, result.stderr
+        assert not node.data_dir.exists() and not (work / "new").exists()
+
+    other = shipped.path / "other.key"
+    made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", shipped.path / "x.pub"],
+                          check=True, capture_output=True, text=True)
+    other.touch(mode=0o600)
+    other.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group())
+    refused("is not sealed for recovery key", key=other)
+    refused("No such file", key=shipped.path / "missing.key")
+    refused("signed by", "--signed-by", "SHA256:" + "ab" * 32)
+    refused("there is nothing of cluster 00000000000000aa", "--cluster", "aa")
+    refused("is known to have been shipped", "--known", "1000000")
+    archive = next(iter(shipped.target.glob("*/snapshots/*.sra")))
+    good = archive.read_bytes()
+    archive.write_bytes(good[:-1])
+    refused("truncated: ")
+    flipped = bytearray(good)
+    flipped[len(good) // 2] ^= 1
+    archive.write_bytes(flipped)
+    refused("edited: ")
+    archive.unlink()
+    refused("is not there, although its manifest is")
+    archive.write_bytes(good)
+    (shipped.target / "00000000000000aa/snapshots").mkdir(parents=True)
+    for path in archive.parent.iterdir():
+        shutil.copy(path, shipped.target / "00000000000000aa/snapshots" / path.name)
+    refused("there are 2 clusters: say which one is meant")
+    refused("foreign: it is of cluster", "--cluster", "00000000000000aa")
+    shutil.rmtree(shipped.target / "00000000000000aa")
+
+    # What is damaged can be done without, as far as that goes.
+    shutil.rmtree(work)  # they were fetched beside the snapshot, and would do
+    newest = sorted(shipped.target.glob("*/changes/*.sra"))[-1]
+    newest.write_bytes(newest.read_bytes()[:-1])
+    refused("--salvage restores what is not damaged")
+    work.mkdir(exist_ok=True)
+    with open(work / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        refused("another restore works in", "--salvage")
+        assert (work / "lock").exists()
+    result = shipped.restore("--salvage")
+    assert result.returncode == 0, result.stderr
+    assert "truncated: " in result.stderr and "left out: what belongs to" in result.stdout
+    assert f"revision {revision - 1}, written at" in result.stdout
+
+
+def test_all_that_is_there_is_verified(shipped):
+    """Where it lies, beside the nodes that go on shipping."""
+    write(shipped.cluster, 0, 20)
+    shipped.wait_shipped()
+    shipped.cluster.put("k/last", "1")
+    shipped.wait_shipped()
+
+    def verify(*options, key=shipped.key, url=shipped.url):
+        keys = ["--recovery-key", key] if key else []
+        return subprocess.run([str(word) for word in (
+            STRONGROOM, "verify", "--from", url, *keys, *options)],
+            capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+
+    result = verify()
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "good snapshot 1: revision " in result.stdout and "BAD" not in result.stdout
+    assert re.search(r"signed by    SHA256:[0-9a-f]{64}\n", result.stdout)
+    result = verify(key=None)
+    assert result.returncode == 0 and "nothing was looked into" in result.stdout
+    archive = sorted(shipped.target.glob("*/changes/*.sra"))[0]
+    good = archive.read_bytes()
+    archive.write_bytes(good[:-1])
+    for key in (shipped.key, None):
+        result = verify(key=key)
+        assert result.returncode == 1 and "NOT ALL IS AS IT SHOULD BE: 1 fault" in result.stderr
+        assert re.search(rf"BAD  \S+/{archive.name}: truncated: ", result.stdout), result.stdout
+        assert "good snapshot 1: revision " in result.stdout
+    archive.write_bytes(good)
+    assert verify("--known", 1000000).returncode == 1
+    for words, code, sentence in (
+            (("--known", "0"), 2, "--known 0: this must be a number from 1 to"),
+            (("--parallel", "33"), 2, "--parallel 33: this must be a number from 1 to 32"),
+            (("more",), 2, "takes only options"),
+            (("--cluster", "00000000000000aa"), 1, "there is nothing of cluster 00000000000000aa"),
+            (("--signed-by", "SHA256:" + "ab" * 32), 1, "NOT ALL IS AS IT SHOULD BE")):
+        result = verify(*words)
+        assert (result.returncode, sentence in result.stderr) == (code, True), result.stderr
+    result = verify(url=f"file://{shipped.path}/missing")
+    assert result.returncode == 1 and "No such file" in result.stderr

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Man pages and completion, as they are installed, with the real man, bash, zsh and fish."""
+
+import os
+import re
+import subprocess
+
+import pytest
+
+from harness.cluster import BUILD, ROOT, STRONGROOM
+from harness.command import Terminal
+
+
+def output(*argv, **options):
+    result = subprocess.run(argv, capture_output=True, text=True, check=True, **options)
+    assert result.stderr == ""
+    return result.stdout
+
+
+def commands():
+    names = re.findall(r"^  ([a-z-]+)  ", output(STRONGROOM, "--help"), re.M)
+    assert "get" in names and "restore" in names
+    return names
+
+
+def candidates(*words):
+    return {line.split("\t")[0] for line in output(STRONGROOM, "completion", "--words", *words).splitlines()}
+
+
+@pytest.fixture(scope="module")
+def prefix(tmp_path_factory):
+    if re.search(r"^STRONGROOM_SANITIZE:\w+=.", (BUILD / "CMakeCache.txt").read_text(), re.M):
+        pytest.skip("a build with sanitizers makes no man pages")
+    path = tmp_path_factory.mktemp("prefix")
+    output("cmake", "--install", BUILD / "client" / "cli", "--prefix", path)
+    return path
+
+
+def test_a_man_page_has_all_of_the_help(prefix):
+    def letters(text):
+        return re.sub(r"^[A-Z][A-Z ]+$|usage:|[\s`]", "", text, flags=re.M)
+
+    env = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8", "MANWIDTH": "80"}
+    for words in [[], *([name] for name in commands())]:
+        name = "-".join(["strongroom", *words])
+        assert (prefix / f"share/man/man1/{name}.1").exists()
+        if "STRONGROOM_SOAK" in os.environ or words in ([], ["txn"], ["lock"], ["restore"], ["profile"]):
+            page = output("man", "--warnings", "-M", prefix / "share/man", name, env=env)
+            assert letters(output(STRONGROOM, *words, "--help")) in letters(page), page
+
+
+def test_each_option_is_completed():
+    assert candidates("") == set(commands())
+    for name in commands():
+        listed = set(re.findall(r"^  (?:-\w, )?(--[a-z0-9-]+)", output(STRONGROOM, "help", name), re.M))
+        assert listed <= candidates(name, "--"), name
+    assert candidates("member", "add", "--z") == {"--zone"} and not candidates("member", "list", "--z")
+    assert candidates("role", "grant-permission", "carer", "") == {"read", "write", "readwrite"}
+
+
+def test_the_exit_codes_are_documented():
+    codes = re.findall(r"^  (\d)  (.*)", output(STRONGROOM, "--help"), re.M)
+    assert codes and codes == re.findall(r"^\| (\d) \| (.*) \|", (ROOT / "docs/command.md").read_text(), re.M)
+
+
+TYPED = [("move-l", "move-leader"), ("lease --endpoints a:1 kee", "keep-alive"), ("get a --rev", "--revision"),
+         ("status -o j", "json"), ("status --output=j", "--output=json"), ("profile use s", "staging"),
+         ("put a --file pro", "profiles"), ("import pro", "profiles")]
+
+
+@pytest.fixture
+def env(prefix, tmp_path):
+    (tmp_path / "profiles").write_text('{"profiles": {"staging": {}}}')
+    return {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "HOME": tmp_path, "TERM": "xterm", "PS1": "ready> ",
+            "STRONGROOM_PROFILES": tmp_path / "profiles", "XDG_DATA_DIRS": prefix / "share"}
+
+
+@pytest.mark.parametrize("shell, setup", [
+    (["bash", "--norc"], ". $XDG_DATA_DIRS/bash-completion/completions/strongroom"),
+    (["zsh", "-f"], "fpath+=$XDG_DATA_DIRS/zsh/site-functions; autoload compinit; compinit -uD; bindkey -e"),
+], ids=["bash", "zsh"])
+def test_the_tab_key(env, tmp_path, shell, setup):
+    with Terminal(shell, env, tmp_path) as terminal:
+        terminal.expect("ready> ")
+        terminal.type(setup + "\n")
+        for typed, completed in TYPED:
+            terminal.expect("ready> ")
+            terminal.type(f"strongroom {typed}\t\x01printf '<%s>' \n")
+            terminal.expect(f"<{completed}>")
+
+
+def test_fish(env, tmp_path):
+    script = ";".join(f"complete -C 'strongroom {typed}'" for typed, _ in TYPED)
+    lines = output("fish", "-c", script, env=env, cwd=tmp_path).splitlines()
+    assert [line.split("\t")[0] for line in lines] == [completed for _, completed in TYPED]
+    assert lines[0] == "move-leader\ttransfer leadership to a member"

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the programs of tests/library against a node of ours, and against an etcd.
+
+STRONGROOM_LIBRARY_BUILD names another build for the programs alone, such as a sanitized one.
+"""
+
+import os
+import pathlib
+import re
+import subprocess
+import urllib.request
+
+import pytest
+
+from harness.cluster import BUILD, PATIENCE_S
+from harness.etcd import Etcd
+
+PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "tests" / "library"
+
+
+def run(name, environment):
+    done = subprocess.run([PROGRAMS / f"api_{name}"], env=environment, timeout=4 * PATIENCE_S,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
+    print(done.stdout)
+    assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.parametrize("name", ["keys", "records", "loops", "memory"])
+def test_library_on_a_node(one_node, name):
+    one_node.start()
+    run(name, one_node.environment())
+    if name == "records":  # its 100 concurrent appends alone took several thousand without a queue
+        with urllib.request.urlopen(f"http://127.0.0.1:{one_node.nodes[0].admin_port}/metrics") as page:
+            assert int(re.search(rb'KV/Txn",code="OK"} (\d+)', page.read())[1]) < 2000
+
+
+@pytest.mark.parametrize("name", ["keys", "records"])
+def test_library_on_an_etcd(tmp_path, name):
+    with Etcd(tmp_path) as etcd:
+        run(name, {**os.environ, "STRONGROOM_ENDPOINTS": f"http://127.0.0.1:{etcd.port}", "SERVER_IS_ETCD": "yes"})

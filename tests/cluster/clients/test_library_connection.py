@@ -1,0 +1,228 @@
+# SPDX-License-Identifier: Apache-2.0
+"""libstrongroom and one node: connections that break, certificates and tokens."""
+
+import contextlib
+import os
+import re
+import shutil
+import time
+import urllib.request
+
+import pytest
+
+from harness.auth.users import ROOT, setup_users
+from harness.cluster import Cluster, Pki, free_port, to_yaml, wait_for
+from harness.library.client import FAIL_FAST, PREFIX, SOAK, connect, identity
+from harness.library.relay import Relay
+
+
+@pytest.fixture(scope="module")
+def single(tmp_path_factory):
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("single"), 1)) as cluster:
+        cluster.start()
+        yield cluster
+
+
+@pytest.fixture
+def relay(single):
+    with Relay(single.nodes[0].client_port) as made:
+        yield made
+
+
+@pytest.fixture
+def client(single, relay):
+    with connect(single, **relay.config) as made:
+        made.status()
+        yield made
+
+
+@contextlib.contextmanager
+def cut_off(relay):
+    port = relay.port
+    relay.lead_to(None)
+    yield
+    relay.lead_to(port)
+
+
+def test_a_quiet_watch_causes_few_probes(single, client):
+    def probes():
+        with urllib.request.urlopen(f"http://127.0.0.1:{single.nodes[0].admin_port}/metrics") as page:
+            return int(re.search(rb'calls_total{method="[\w./]+/MemberStatus",code="OK"} (\d+)', page.read())[1])
+
+    client.watch("quiet")
+    before, started = probes(), time.monotonic()
+    client.next(timeout_ms=3000, expect="TIMEOUT")
+    assert probes() - before <= 2 * (time.monotonic() - started)
+
+
+def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster):
+    lone, *others = cluster.nodes
+    cluster.wait_caught_up()
+    lone.kill()
+    # It starts again, but no peer link works in either direction.
+    lone.places = [{"name": other.name, "peer_address": f"127.0.0.1:{free_port()}"} for other in others]
+    config = lone.config()
+    config["peer"]["listen"] = f"127.0.0.1:{free_port()}"
+    lone.config_path.write_text(to_yaml(config) + "\n")
+    lone.start()
+    wait_for(lone.status, "the isolated node to start")
+    with Relay(lone.client_port) as balancer, connect(cluster, **balancer.config) as client:
+        client.status()
+        balancer.port = others[0].client_port  # for new connections only
+        client.put("k", "1")
+
+
+# ---- Connections that break ----
+
+def test_an_unknown_outcome_stays_unknown_until_somebody_gets_the_answer(single, relay, client):
+    relay.spoil = lambda _: b""
+    unknown = client.put("once", "1", timeout_ms=200, expect="OUTCOME_UNKNOWN")
+    wait_for(lambda: single.get("once") == "1", "the write")
+    revision = single.revision()
+    with cut_off(relay):
+        for flags in (0, FAIL_FAST):
+            again = client.put("once", "1", repeat=unknown.request_id, timeout_ms=50, flags=flags,
+                               expect="OUTCOME_UNKNOWN")
+            assert again.request_id == unknown.request_id
+        client.put("never", timeout_ms=50, expect="TIMEOUT")
+    with connect(single) as other:
+        other.put("once", "2")
+        assert other.put("once", "1", repeat=unknown.request_id).revision == revision
+    assert single.get("once") == "2"
+
+
+@pytest.mark.parametrize("call, code", [("put", "OK"), ("counter_add", "TIMEOUT"),
+                                        ("journal_append", "TIMEOUT")])
+def test_an_id_is_good_for_nine_minutes_and_for_many_repeats(client, call, code):
+    def aged(minutes):
+        """The id of a write that has never arrived."""
+        date = int((time.time() - minutes * 60) * 1000).to_bytes(6, "big")
+        return [*date, *client.put("other").request_id[6:]]
+
+    write = getattr(client, call)
+    result = write(call, repeat=aged(9.1), expect="OUTCOME_UNKNOWN")
+    assert not any(result.request_id) and "read" in result.advice.lower()
+    client.get(call, expect="NOT_FOUND")
+    young = aged(8)
+    for _ in range(2):
+        write(call, repeat=young, expect=code)
+    assert [record.version for record in client.get(call, expect=None).records] == (
+        [1] if code == "OK" else [])
+
+
+def test_a_watch_is_told_of_compaction_and_a_cache_reads_anew(single, relay, client):
+    client.put("c/gone")
+    client.watch("c/", flags=PREFIX)
+    client.cache_open("c/")
+    with cut_off(relay), connect(single) as other:
+        other.delete("c/gone")
+        revision = other.put("c/new", "1").revision
+        single.etcdctl("compaction", str(revision))
+    assert client.next(expect="COMPACTED").revision == revision
+    assert client.cache_get("c/new", revision=revision).records[0].value == "1"
+    client.cache_get("c/gone", expect="NOT_FOUND")
+
+
+def test_a_holder_that_is_cut_off_is_told_and_fenced(single, relay, client):
+    lease = client.acquire("lock", ttl=2).lease
+    with cut_off(relay), connect(single) as other:
+        other.acquire("lock", ttl=60)
+        client.lease_wait(id=lease, expect="EXPIRED")
+    client.put("fenced", fence=True, expect="EXPIRED")
+    client.get("fenced", expect="NOT_FOUND")
+
+
+def test_nothing_grows_with_reconnects(relay, client, record_property):
+    def after(reconnects):
+        """The least of the last rounds: a connection may be half made in one."""
+        usage = []
+        for _ in range(reconnects):
+            relay.lead_to(relay.port)
+            number = client.counter_add("reconnects").number
+            assert client.values(1) == [str(number)]
+            usage.append([client.heap().number, *(len(os.listdir(
+                f"/proc/{client.process.pid}/{what}")) for what in ("fd", "task"))])
+        return [min(column) for column in zip(*usage[-10:])]
+
+    count = 10_000 if SOAK else 300
+    client.watch("reconnects")
+    client.lease_grant(ttl=30)
+    before, now = after(30), after(count)
+    record_property("figures", f"heap, descriptors, threads: {before}; {count} later: {now}")
+    assert relay.accepted > count
+    assert now[0] < before[0] + (32 << 10)  # a few more calls may be kept as spares
+    assert now[1:] == before[1:]
+
+
+# ---- Who is who ----
+
+def refusal(client):
+    result = client.put("refused", flags=FAIL_FAST, expect="UNAVAILABLE")
+    assert "127.0.0.1" in result.message and result.advice
+    return result.message
+
+
+def test_certificates_that_do_not_fit_are_named(single, tmp_path):
+    with connect(single, ca=Pki(tmp_path / "other").path("ca.crt")) as client:
+        assert "certificate" in refusal(client)
+        assert "certificate" in client.get("k", timeout_ms=100, expect="TIMEOUT").message
+    with connect(single, certificate=None, private_key=None) as client:
+        assert "certificate required" in refusal(client)
+    with connect(single, endpoints=f"[::ffff:127.0.0.1]:{single.nodes[0].client_port}") as client:
+        assert "mismatch" in refusal(client)
+
+
+def test_certificates_are_replaced(single, relay, tmp_path):
+    own = Pki(tmp_path / "own")
+    own.client("app")
+    with connect(single, **relay.config, **identity(own)) as client:
+        for file in ("ca.crt", "app.crt", "app.key"):
+            refusal(client)
+            shutil.copy(single.pki.path(file), own.dir)
+        client.put("replaced")
+
+
+def test_an_address_that_leads_to_another_cluster_is_not_used(single, relay, client, tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 1, name="other")) as other:
+        shutil.copytree(single.pki.dir, other.pki.dir, dirs_exist_ok=True)
+        other.start()
+        relay.lead_to(other.nodes[0].client_port)
+        wait_for(lambda: "another cluster" in client.put("astray", timeout_ms=100,
+                                                         expect=None).message, "the reason")
+        assert other.revision() == 1
+    relay.lead_to(single.nodes[0].client_port)
+    client.put("home")
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory):
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("guarded"), 1,
+                                    login={"token_age_ms": 2000, "attempts_max": 4})) as cluster:
+        cluster.start()
+        setup_users(cluster)
+        yield cluster
+
+
+def test_tokens_are_renewed(guarded):
+    with connect(guarded, user="writer", password="www") as writer, \
+            connect(guarded, user="reader", password="rrr") as reader:
+        reader.watch("care/n")
+        lease = writer.lease_grant(ttl=4).lease
+        writer.counter_add("care/n")
+        writer.lease_wait(id=lease, timeout_ms=4500, expect="TIMEOUT")
+        writer.counter_add("care/n")
+        assert reader.values(2) == ["1", "2"]
+        guarded.etcdctl(*ROOT, "user", "passwd", "writer", "--interactive=false", stdin="new\n")
+        writer.put("care/n", expect="UNAUTHENTICATED")
+        writer.set_password(password="new")
+        writer.counter_add("care/n")
+        assert reader.values(1) == ["3"]
+
+
+def test_a_wrong_password_does_not_lock_its_user_out(guarded):
+    with connect(guarded, user="reader", password="mistaken") as client:
+        for _ in range(50):
+            assert "mistaken" not in str(client.get("care/none", expect="UNAUTHENTICATED"))
+            time.sleep(0.2 if SOAK else 0.01)
+        client.set_password(password="rrr")
+        client.get("care/none", expect="NOT_FOUND")

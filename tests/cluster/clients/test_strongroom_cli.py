@@ -1,0 +1,297 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The network commands of strongroom, and what they say when something is wrong."""
+
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+from concurrent import futures
+
+import grpc
+import pytest
+
+from harness.cluster import ROOT, Pki, free_port, wait_for
+from harness.command import Command
+from harness.faults import disk
+
+
+def test_status(shared):
+    leader = shared.wait_leader()
+    status = json.loads(shared.strongroom("status", "--json").stdout)
+    members = {member["name"]: member for member in status["members"]}
+    assert sorted(members) == ["n1", "n2", "n3"]
+    for node in shared.nodes:
+        member = members[node.name]
+        assert member["zone"] == node.zone
+        assert member["peer_address"] == f"127.0.0.1:{node.peer_port}"
+        assert member["client_urls"] == [node.endpoint]
+        assert member["role"] == member["wanted"] == "voter"
+    assert status["leader"] == members[leader.name]["id"]
+    table = shared.strongroom("status").stdout
+    assert f"leader            {leader.name}, zone {leader.zone}" in table
+    assert shared.strongroom("version").stdout.split()[1] == status["version"]
+    wait_for(lambda: shared.strongroom("status").stdout.count(f" {status['version']} ") == 3, "all versions")
+    wait_for(lambda: f"leader={status['leader']:0>16} " in shared.followers()[0].log(), "the id in the log")
+    # The ids are those that etcdctl knows.
+    listed = shared.etcdctl("member", "list").stdout
+    for member in members.values():
+        assert member["id"] in listed
+
+
+def test_member_list(shared):
+    lines = shared.strongroom("member", "list").stdout.splitlines()
+    assert len(lines) == 4
+    assert [line.split()[0] for line in lines[1:]] == ["n1", "n2", "n3"]
+
+
+def test_endpoints_are_tried_in_turn(shared):
+    dead = f"https://127.0.0.1:{free_port()}"
+    endpoints = f"{dead},{shared.nodes[1].endpoint}"
+    result = shared.strongroom("status", "--endpoints", endpoints, "--json")
+    assert len(json.loads(result.stdout)["members"]) == 3
+    result = shared.strongroom("status", "--endpoints", dead, check=False)
+    assert result.returncode == 1
+    assert dead in result.stderr and "onnect" in result.stderr
+
+
+def test_move_leader(shared):
+    leader = shared.wait_leader()
+    target = shared.followers()[0]
+    assert shared.strongroom("move-leader", target.name).stdout == f"{target.name} leads\n"
+    wait_for(lambda: shared.leader() is target, "the new leader")
+    assert "leads already" in shared.strongroom("move-leader", target.name).stdout
+    member_id = shared.members()["members"][leader.name]["id"]
+    shared.strongroom("move-leader", member_id)
+    wait_for(lambda: shared.leader() is leader, "the old leader")
+
+
+@pytest.mark.parametrize("words, says", [
+    (["status", "extra"], "unexpected argument"),
+    (["status", "--timeout", "0"], "not a number of seconds"),
+    (["status", "--endpoints", "http://127.0.0.1:1"], "not an https:// address"),
+    (["member"], "list, add, remove"),
+    (["member", "add", "n9"], "--zone and --peer-address"),
+    (["member", "remove"], "name one member"),
+    (["member", "list", "--zone", "a"], "it does not take this option"),
+    (["drain"], "name one member"),
+    (["move-leader", "n1", "--force"], "there is no --force"),
+])
+def test_usage(shared, words, says):
+    result = shared.strongroom(*words, check=False)
+    assert result.returncode == 2
+    assert says in result.stderr
+
+
+@pytest.mark.parametrize("words", [["status"], ["member"], ["drain"], ["move-leader"]])
+def test_help(shared, words):
+    result = shared.strongroom(*words, "--help")
+    assert result.stdout.startswith(f"usage: strongroom {words[0]}")
+    assert "--endpoints" in result.stdout and "STRONGROOM_CACERT" in result.stdout
+
+
+def test_who_we_are_is_required(shared, tmp_path):
+    result = shared.strongroom("status", check=False, env={"STRONGROOM_CERT": ""})
+    assert result.returncode == 2 and "STRONGROOM_CERT" in result.stderr
+    result = shared.strongroom("status", "--key", tmp_path / "none", check=False)
+    assert result.returncode == 2 and "No such file" in result.stderr
+
+
+def test_a_stranger_is_refused(shared, tmp_path):
+    """A certificate of another authority."""
+    other = Pki(tmp_path / "other")
+    other.client("app")
+    result = shared.strongroom("status", "--cert", other.path("app.crt"), "--key",
+                               other.path("app.key"), nodes=[shared.nodes[0]], check=False)
+    assert result.returncode == 1 and shared.nodes[0].endpoint in result.stderr
+    result = shared.strongroom("status", "--cacert", other.path("ca.crt"),
+                               nodes=[shared.nodes[0]], check=False)
+    assert result.returncode == 1 and "certificate" in result.stderr
+
+
+NOT_YET = "strongroom: the record of the cluster's members is not there yet: try again"
+
+
+class Starting(grpc.GenericRpcHandler):
+    """Says so a few times, as a cluster does that has only just started, and then adds a member."""
+
+    def __init__(self, times):
+        self.left = times
+        self.calls = 0
+
+    def service(self, details):
+        if details.method.endswith("/BackupStatus"):
+            return grpc.unary_unary_rpc_method_handler(
+                lambda _, context: context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out"))
+        if details.method != "/strongroom.v1.Cluster/MemberAdd":
+            return None
+        return grpc.unary_unary_rpc_method_handler(self.answer)
+
+    def answer(self, request, context):
+        assert b"n9" in request
+        self.calls += 1
+        if self.left > 0:
+            self.left -= 1
+            context.abort(grpc.StatusCode.UNAVAILABLE, NOT_YET)
+        member = b"\x08\x07\x12\x02n9\x1a\x01a"
+        return b"\x12" + bytes([len(member)]) + member + b"\x1a\x05token"
+
+
+@pytest.fixture
+def starting(tmp_path):
+    """Makes such servers: returns the handler and the endpoint."""
+    pki = Pki(tmp_path / "pki")
+    pki.node("n1")
+    pki.client("app")
+    servers = []
+
+    def make(times):
+        handler = Starting(times)
+        server = grpc.server(futures.ThreadPoolExecutor(1))
+        server.add_generic_rpc_handlers((handler,))
+        credentials = grpc.ssl_server_credentials([(pki.read("n1.key"), pki.read("n1.crt"))],
+                                                  pki.read("ca.crt"), True)
+        port = server.add_secure_port("127.0.0.1:0", credentials)
+        server.start()
+        servers.append(server)
+        return handler, ["--endpoints", f"https://127.0.0.1:{port}", "--cacert",
+                         pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key",
+                         pki.path("app.key")]
+
+    yield make
+    for server in servers:
+        server.stop(None)
+
+
+ADD = ("member", "add", "n9", "--zone", "a", "--peer-address", "h:1")
+
+
+def test_a_cluster_that_only_just_starts_is_waited_for(shared, starting):
+    handler, options = starting(3)
+    result = shared.strongroom(*ADD, *options)
+    assert "added  n9 (7), zone a" in result.stdout
+    assert handler.calls == 4
+
+
+def test_that_wait_ends(shared, starting):
+    handler, options = starting(1000000)
+    result = shared.strongroom(*ADD, *options, "--timeout", "1", check=False)
+    assert result.returncode == 1
+    assert NOT_YET in result.stderr and "UNAVAILABLE" in result.stderr
+    assert result.stderr.count(NOT_YET) == 1 and handler.calls > 1
+
+
+def test_nobody_is_called_so(shared):
+    result = shared.strongroom("member", "remove", "n9", check=False)
+    assert result.returncode == 1
+    assert "n9: no member has this name or id; there are n" in result.stderr
+
+
+def test_drain(cluster):
+    cluster.wait_caught_up()
+    leader = cluster.wait_leader()
+    result = cluster.strongroom("drain", leader.name)
+    assert result.stdout == f"{leader.name} is draining\n"
+    assert leader.process.wait(timeout=60) == 0
+    leader.process = None
+    assert "asked to drain" in leader.log()
+    assert cluster.wait_leader() is not leader
+    cluster.still_serves()
+    leader.start()
+    cluster.wait_ready()
+
+
+@pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))
+def test_rebuild_where_a_disk_is_mounted(cluster):
+    """It cannot be moved aside, but what is on it can."""
+    cluster.wait_caught_up()
+    node = cluster.followers()[0]
+    others = [other for other in cluster.nodes if other is not node]
+    mounted = disk.Disk(node.dir / "disk")
+    try:
+        assert node.stop() == 0
+        shutil.copytree(node.data_dir, mounted.mountpoint, dirs_exist_ok=True)
+        node.data_dir = mounted.mountpoint
+        node.write_config()
+        member = cluster.members(others)["members"][node.name]
+        wait_for(lambda: not cluster.members(others)["members"][node.name]["up"],
+                 "it to be seen down")
+        result = cluster.strongroom("rebuild", "--config", node.config_path, nodes=others)
+        aside = pathlib.Path(re.search(r"^moved .* to (.*)$", result.stdout, re.M).group(1))
+        assert aside.is_relative_to(mounted.mountpoint) and (aside / "format").exists()
+        assert cluster.members(others)["members"][node.name]["id"] != member["id"]
+        node.start()
+        cluster.strongroom("member", "wait", node.name, nodes=others)
+        cluster.wait_ready()  # it applies its own promotion a moment later
+        cluster.still_serves()
+    finally:
+        cluster.close()
+        mounted.close()
+
+
+def test_drain_means_one_member(cluster):
+    """A node that is not the one that was meant refuses."""
+    first, second = cluster.nodes[:2]
+    cluster.wait_leader()
+    with second.channel() as channel:
+        call = channel.unary_unary("/strongroom.v1.Cluster/Drain")
+        member_id = int(cluster.members()["members"][first.name]["id"], 16)
+        request = b"\x08"
+        while member_id >= 0x80:
+            request += bytes([member_id & 0x7f | 0x80])
+            member_id >>= 7
+        request += bytes([member_id])
+        with pytest.raises(Exception, match="this is member"):
+            call(request, timeout=10)
+    cluster.check_alive()
+
+
+def test_a_read_that_fails_has_not_happened(shared, starting):
+    result = shared.strongroom("snapshot", "list", *starting(0)[1], "--timeout", "1", check=False)
+    assert result.returncode == 1 and "may have happened" not in result.stderr
+
+
+def test_the_only_member_stops_without_a_warning(one_node):
+    one_node.start()
+    one_node.wait_caught_up()
+    assert one_node.nodes[0].stop() == 0
+    assert "rule overridden" not in one_node.nodes[0].log()
+
+
+def test_quickstart_avoids_the_ports_of_outgoing_connections(tmp_path):
+    low = pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0]
+    result = subprocess.run([ROOT / "deploy/quickstart", "--dir", tmp_path / "q", "--port-base", low],
+                            capture_output=True, text=True, check=False)
+    assert result.returncode != 0 and "outgoing connections" in result.stderr
+    assert not (tmp_path / "q").exists()
+
+
+def test_a_node_that_has_joined_finds_its_cluster(cluster):
+    sr = Command(cluster)
+    bare = {f"STRONGROOM_{name}": None for name in ("ENDPOINTS", "CACERT", "CERT", "KEY")}
+    cluster.wait_caught_up()
+    node = cluster.new_node("n4", "a", cluster.dir / "token")
+    sr("member", "add", "n4", "--zone", "a", "--peer-address", node.peer_address, "--learner",
+       "--token-file", cluster.dir / "token", "--node-config", cluster.nodes[0].config_path, **bare)
+    node.start()
+    sr("member", "wait", "n4")
+    promoted = cluster.strongroom("member", "promote", "n4", "-o", "json")
+    assert json.loads(promoted.stdout)["done"] == "promoted"
+    assert "from 1 to 0" in json.loads(promoted.stderr)["warning"]
+    node.kill()
+    sr("put", "a", "b", "--node-config", node.config_path, **bare)
+    [shown] = sr.json("profile", "show", "--node-config", node.config_path, **bare)
+    assert sorted(shown["endpoints"].split(",")) == sorted(one.endpoint for one in cluster.nodes)
+    rebuild = ("rebuild", "--config", node.config_path, "--force")
+    sr(*rebuild, **bare)
+
+    # Without its directory, it tries its own client port at the hosts of its peers.
+    shutil.rmtree(node.data_dir)
+    assert "--endpoints" in sr.fails(1, *rebuild, **bare)
+    node.client_port = cluster.nodes[0].client_port
+    node.address = "127.0.0.2"
+    node.write_config()
+    sr(*rebuild, **bare)
+    node.join["peers"] = ["127.0.0.1:1"]
+    node.write_config()
+    assert "none of cluster.join.peers" in sr.fails(1, *rebuild, **bare)

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A member is who it was: not one that has lost its data and begins anew under its old id."""
+
+import shutil
+import time
+
+import pytest
+
+from harness.admin import metric
+from harness.cluster import wait_for
+from harness.command import told
+from harness.faults.inject import pause
+
+
+def test_a_member_without_its_data_is_refused(cluster):
+    cluster.put("k", "v")
+    node = cluster.followers()[0]
+    others = [other for other in cluster.nodes if other is not node]
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    node.start()
+    reason = "its data directory is empty"
+    wait_for(lambda: "data_dir is empty, but a cluster exists" in node.log(), "the node to log why")
+    for other in others:
+        wait_for(lambda other=other: reason in other.log(), "the others to log why")
+    assert cluster.get("k", nodes=others) == "v"
+    cluster.put("k", "w", nodes=others)
+    assert not cluster.can_read(node)
+    node.kill()
+
+
+@pytest.mark.parametrize("holder_restarts", [False, True])
+def test_a_member_without_its_data_elects_nobody(cluster, holder_restarts):
+    """n3 is away while n1 and n2 acknowledge writes; n2 loses its disk and its supervisor starts it
+    on an empty directory; n3 comes back while n1 pauses."""
+    cluster.put("before", "1")
+    cluster.wait_caught_up()
+    for node in cluster.nodes:
+        applied = metric(node, "applied_index")
+        wait_for(lambda node=node, applied=applied:
+                 metric(node, "durable_index") >= applied, "the record to be durable")
+    holder = cluster.wait_leader()
+    lost, away = cluster.followers()
+    away.kill()
+    for i in range(20):
+        cluster.put(f"acknowledged/{i}", str(i), nodes=[holder, lost])
+    lost.kill()
+    shutil.rmtree(lost.data_dir)
+    if holder_restarts:
+        holder.kill()
+        holder.start()
+    go_on = pause(holder)
+    lost.start()
+    away.start()
+    wait_for(lambda: "data_dir is empty, but a cluster exists" in lost.log(),
+             "it to learn of the cluster from the member that was away")
+    time.sleep(3)  # many elections' worth
+    for node in (lost, away):
+        assert not cluster.can_read(node)
+    go_on()
+    rest = [holder, away]
+    wait_for(lambda: all(cluster.can_read(node) for node in rest), "the two to serve")
+    for i in range(20):
+        assert cluster.get(f"acknowledged/{i}", nodes=rest) == str(i)
+
+    # The way back.
+    assert lost.stop() == 0
+    steps = told(cluster, "rebuild", "--config", lost.config_path, nodes=rest)
+    assert [step["done"] for step in steps] == ["removed", "added", "moved"]
+    lost.start()
+    cluster.strongroom("member", "wait", lost.name, nodes=rest)
+    assert cluster.get("acknowledged/19", nodes=[lost]) == "19"

@@ -1,0 +1,338 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Members come and go, through etcdctl and through strongroom, and what is refused."""
+
+import re
+import shutil
+import subprocess
+
+from harness.cluster import Cluster, Pki, to_yaml, wait_for
+from harness.command import told
+from harness.members import settled  # noqa: F401
+from harness.members import add, etcdctl_add, wait_settled
+
+
+def etcd_members(cluster, **options):
+    """By id, in hexadecimal."""
+    listed = cluster.etcdctl_json("member", "list", **options)["members"]
+    return {f"{member['ID']:x}": member for member in listed}
+
+
+def test_etcdctl(settled):
+    """The life of a member, from the outside: added, started, learning, promoted, moved, removed."""
+    cluster = settled
+    for i in range(50):
+        cluster.put(f"key/{i}", str(i))
+    founders = list(cluster.nodes)
+    node = cluster.new_node("n4", "a")
+    member_id = etcdctl_add(cluster, node, "--learner")
+    listed = etcd_members(cluster)[member_id]
+    assert listed["peerURLs"] == [f"https://{node.peer_address}"] and listed["isLearner"]
+    assert "name" not in listed  # nobody has taken the place yet
+    result = cluster.etcdctl("member", "promote", member_id, check=False)
+    assert result.returncode != 0 and "in sync with leader" in result.stderr
+
+    node.start()
+    wait_for(lambda: etcd_members(cluster, nodes=founders)[member_id].get("name") == "n4",
+             "the place to be taken")
+    assert told(cluster, "member", "wait", "n4") == [{"done": "ready", "name": "n4"}]
+    assert told(cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}",
+                nodes=founders) == [{"done": "updated", "name": "n4", "id": member_id}]
+    cluster.wait_caught_up()
+    local = cluster.etcdctl("get", "key/49", "--consistency=s", "--print-value-only", nodes=[node])
+    assert local.stdout == "49\n"
+    cluster.etcdctl("member", "promote", member_id, nodes=founders)
+    assert not etcd_members(cluster, nodes=founders)[member_id].get("isLearner", False)
+    cluster.wait_ready()
+    assert cluster.get("key/49", nodes=[node]) == "49"
+    result = cluster.etcdctl("member", "promote", member_id, nodes=founders, check=False)
+    assert result.returncode != 0 and "can only promote a learner" in result.stderr
+
+    cluster.etcdctl("member", "remove", member_id, nodes=founders)
+    assert node.wait_exit() != 0
+    assert "removed" in node.log()
+    assert member_id not in etcd_members(cluster, nodes=founders)
+    result = cluster.etcdctl("member", "remove", member_id, nodes=founders, check=False)
+    assert result.returncode != 0 and "not found" in result.stderr
+    again = node.run_once()
+    assert again.returncode != 0 and "removed" in again.stderr
+    cluster.forget(node)
+    cluster.still_serves()
+
+
+def test_a_place_that_nobody_has_taken_keeps_nobody_away(settled):
+    """A person with etcdctl makes two places, and starts one node: it knows no name of the other."""
+    cluster = settled
+    output = cluster.etcdctl("member", "add", "later", "--peer-urls=https://127.0.0.1:1").stdout
+    later = re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1)
+    node = cluster.new_node("n4", "b", cluster.dir / "token")
+    add(cluster, node, "--token-file", cluster.dir / "token")
+    node.start()
+    cluster.strongroom("member", "wait", "n4")
+    cluster.etcdctl("member", "remove", later)
+    cluster.still_serves()
+
+
+def test_a_new_member_catches_up_with_a_leader_that_is_no_founder(settled):
+    """It applies the first record, which lacks the leader, long before it gets the one that has it."""
+    cluster = settled
+    for _ in range(40):
+        cluster.etcdctl("put", "large", stdin="x" * 1000000)
+    for name, zone in (("n4", "a"), ("n5", "b")):
+        node = cluster.new_node(name, zone, cluster.dir / f"token-{name}")
+        add(cluster, node, "--token-file", cluster.dir / f"token-{name}")
+        node.start()
+        cluster.strongroom("member", "wait", name)
+        cluster.wait_ready()
+        cluster.strongroom("move-leader", name)
+    cluster.still_serves()
+
+
+def test_a_new_voter_learns_first(settled):
+    """Without --learner it becomes a voter by itself; until it is there nobody waits for it."""
+    cluster = settled
+    node = cluster.new_node("n4", "b", cluster.dir / "token")
+    result = add(cluster, node, "--token-file", cluster.dir / "token")
+    assert "zones survivable falls from 1 to 0" in result.stderr
+    output = result.stdout
+    assert "added  n4" in output
+    token = (cluster.dir / "token").read_text().strip()
+    assert len(token) == 64 and token not in output
+    assert (cluster.dir / "token").stat().st_mode & 0o777 == 0o600
+    member = cluster.members()["members"]["n4"]
+    assert member["wanted"] == "voter" and member["role"] != "voter" and not member["started"]
+    for i in range(20):  # a majority of those that are there
+        cluster.put("while-waiting", str(i))
+    node.start()
+    cluster.strongroom("member", "wait", "n4")
+    assert cluster.members()["members"]["n4"]["role"] == "voter"
+    cluster.wait_ready()
+    cluster.still_serves()
+    # Its token has been used up, and the cluster does not hold it.
+    for other in cluster.nodes:
+        assert token not in other.log()
+
+
+def test_the_leader_can_be_removed(settled):
+    cluster = settled
+    leader = cluster.wait_leader()
+    assert told(cluster, "member", "remove", leader.name, "--force")[0]["done"] == "removed"
+    assert leader.wait_exit() != 0
+    cluster.forget(leader)
+    assert leader.name not in cluster.members()["members"]
+    cluster.still_serves()
+
+
+def replace(cluster, founder):
+    """By one that the other founders do not know from their configuration."""
+    node = cluster.new_node("n4", founder.zone, cluster.dir / "token")
+    add(cluster, node, "--token-file", cluster.dir / "token")
+    node.start()
+    cluster.strongroom("member", "wait", "n4")
+    cluster.strongroom("member", "remove", founder.name, "--force")
+    founder.wait_exit()
+    cluster.forget(founder)
+    wait_settled(cluster)
+    return node
+
+
+def test_who_restarts_finds_who_has_just_come(settled):
+    """Of three voters one is down, one has joined, and the third had not yet written to its state
+    that it did: the two need each other."""
+    cluster = settled
+    first, second, third = cluster.nodes
+    assert first.stop() == 0
+    shutil.copytree(first.data_dir / "state", cluster.dir / "state")
+    first.start()
+    cluster.wait_ready()
+    wait_for(lambda: cluster.members([first])["has_progress"], "it to hear of the others")
+    replace(cluster, third)
+    cluster.put("key", "of three")
+    second.kill()
+    first.kill()
+    shutil.rmtree(first.data_dir / "state")
+    shutil.copytree(cluster.dir / "state", first.data_dir / "state")
+    first.start()
+    wait_for(lambda: cluster.can_read(first), "the two that are there to go on")
+    assert cluster.get("key", nodes=[first]) == "of three"
+    second.start()
+    cluster.wait_ready()
+    cluster.still_serves()
+
+
+def test_who_restarts_finds_who_is_leaving(settled):
+    """Of three voters one is down and one is being removed, which has to wait for that one. The
+    third knows the one that leaves from the record alone, and cannot lead without it."""
+    cluster = settled
+    first, second, third = cluster.nodes
+    leaving = replace(cluster, third)
+    second.kill()
+    wait_for(lambda: not cluster.members([first])["members"][second.name]["up"],
+             "it to be seen down")
+    cluster.strongroom("member", "remove", "n4", "--force", nodes=[first])
+    assert "n4" not in cluster.members([first])["members"]
+    cluster.put("key", "while it leaves", nodes=[first])
+
+    assert first.stop() == 0
+    first.start()
+    wait_for(lambda: cluster.can_read(first), "the two that are there to go on")
+    assert cluster.get("key", nodes=[first]) == "while it leaves"
+    assert leaving.is_running()
+    second.start()
+    assert leaving.wait_exit() != 0
+    cluster.forget(leaving)
+    cluster.still_serves()
+
+
+def test_what_would_cost_a_zone_is_refused(settled):
+    cluster = settled
+    first, second, third = cluster.nodes
+    result = cluster.strongroom("member", "remove", first.name, check=False)
+    assert result.returncode == 1
+    assert "FAILED_PRECONDITION" in result.stderr and "zone" in result.stderr
+    result = cluster.etcdctl("member", "remove", cluster.members()["members"][first.name]["id"],
+                             check=False)
+    assert result.returncode != 0 and "zone" in result.stderr
+    assert len(cluster.members()["members"]) == 3
+
+    first.kill()
+    wait_for(lambda: not cluster.members([second])["members"][first.name]["up"], "it to be seen down")
+    for verb in (["drain"], ["member", "remove"]):
+        result = cluster.strongroom(*verb, second.name, nodes=[third], check=False)
+        assert result.returncode == 1 and "FAILED_PRECONDITION" in result.stderr, result.stderr
+    cluster.check_alive()
+    # It can be forced, which is noted with who did it.
+    assert told(cluster, "drain", second.name, "--force", nodes=[third])[0]["done"] == "draining"
+    assert second.wait_exit() == 0
+    assert 'actor="app"' in second.log() and "rule overridden" in second.log()
+    first.start()
+    second.start()
+    cluster.wait_ready()
+
+
+def test_a_stop_is_never_refused_but_noted(settled):
+    cluster = settled
+    first, second, third = cluster.nodes
+    first.kill()
+    wait_for(lambda: not cluster.members([second])["members"][first.name]["up"],
+             "it to be seen down")
+    assert second.stop() == 0
+    assert "rule overridden" in second.log()
+    first.start()
+    second.start()
+    cluster.wait_ready()
+
+
+def test_names_and_addresses_are_unique(settled):
+    cluster = settled
+    node = cluster.new_node("n4", "a")
+    result = cluster.strongroom("member", "add", "n1", "--zone", "a", "--peer-address",
+                                node.peer_address, check=False)
+    assert result.returncode == 1 and "name" in result.stderr
+    result = cluster.strongroom("member", "add", "n4", "--zone", "a", "--peer-address",
+                                cluster.nodes[0].peer_address, check=False)
+    assert result.returncode == 1 and "already exists" in result.stderr
+    result = cluster.strongroom("member", "add", "N4", "--zone", "a", "--peer-address",
+                                node.peer_address, check=False)
+    assert result.returncode == 1 and "INVALID_ARGUMENT" in result.stderr
+    cluster.forget(node)
+
+
+def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
+    cluster = settled
+    token_file = tmp_path / "token"
+    node = cluster.new_node("n4", "a", token_file)
+    # Nobody made a place.
+    token_file.write_text("0" * 64 + "\n")
+    token_file.chmod(0o600)
+    result = node.run_once()
+    assert result.returncode != 0 and "member says" in result.stderr, result.stderr
+    token_file.unlink()
+    add(cluster, node, "--token-file", token_file)
+    # The wrong token.
+    right = token_file.read_text()
+    token_file.write_text("0" * 64 + "\n")
+    result = node.run_once()
+    assert result.returncode != 0 and "token" in result.stderr, result.stderr
+    # A certificate of another authority.
+    token_file.write_text(right)
+    other = Pki(tmp_path / "foreign")
+    other.node("n4", node.address)
+    config = node.config()
+    config["peer"]["tls"] = {"certificate": other.path("n4.crt"),
+                             "private_key": other.path("n4.key"),
+                             "ca": cluster.pki.path("ca.crt")}
+    node.config_path.write_text(to_yaml(config) + "\n")
+    node.start()
+    wait_for(lambda: 'part=join msg="not yet"' in node.log(), "it to be turned away")
+    node.kill()
+    assert not (node.data_dir / "joined").exists()
+    node.write_config()
+    # Itself.
+    node.start()
+    cluster.strongroom("member", "wait", "n4")
+    cluster.wait_ready()
+    # The token is used up.
+    thief = cluster.new_node("n5", "a", token_file)
+    result = thief.run_once()
+    assert result.returncode != 0
+    cluster.forget(thief)
+    cluster.still_serves()
+
+
+def test_another_clusters_data_is_refused(settled, tmp_path):
+    cluster = settled
+    node = cluster.nodes[0]
+    (tmp_path / "other").mkdir()
+    other = Cluster(tmp_path / "other", 1, name="other")
+    try:
+        other.start()
+        assert other.nodes[0].stop() == 0
+        assert node.stop() == 0
+        node.data_dir.rename(tmp_path / "mine")
+        other.nodes[0].data_dir.rename(node.data_dir)
+        kek = node.kek_path.read_bytes()
+        node.kek_path.chmod(0o600)
+        node.kek_path.write_bytes(other.nodes[0].kek_path.read_bytes())
+        result = node.run_once()
+        assert result.returncode == 1 and "cluster" in result.stderr, result.stderr
+        node.data_dir.rename(tmp_path / "theirs")
+        (tmp_path / "mine").rename(node.data_dir)
+        node.kek_path.write_bytes(kek)
+        node.start()
+        cluster.wait_ready()
+    finally:
+        other.close()
+
+
+def make_expired(pki, name):
+    """A certificate of the authority, as it should be, but for a day too old."""
+    request = pki.dir / f"{name}.csr"
+    extensions = pki.dir / f"{name}.ext"
+    extensions.write_text(f"subjectAltName=DNS:{name},IP:127.0.0.1\n"
+                          "extendedKeyUsage=serverAuth,clientAuth\n")
+    subprocess.run(["openssl", "req", "-new", "-key", pki.path(f"{name}.key"), "-subj",
+                    f"/CN={name}", "-out", request], check=True, capture_output=True)
+    subprocess.run(["openssl", "x509", "-req", "-in", request, "-CA", pki.path("ca.crt"), "-CAkey",
+                    pki.path("ca.key"), "-CAcreateserial", "-days", "-1", "-extfile", extensions,
+                    "-out", pki.dir / f"{name}-expired.crt"], check=True, capture_output=True)
+    return pki.path(f"{name}-expired.crt")
+
+
+def test_an_expired_certificate_is_refused(settled):
+    """By the others, with a reason that both sides log; the rest goes on."""
+    cluster = settled
+    node = cluster.followers()[0]
+    assert node.stop() == 0
+    config = node.config()
+    expired = make_expired(cluster.pki, node.name)
+    config["peer"]["tls"] = {**config["peer"]["tls"], "certificate": expired}
+    node.config_path.write_text(to_yaml(config) + "\n")
+    node.start()
+    others = [other for other in cluster.nodes if other is not node]
+    wait_for(lambda: "expired" in node.log() or not node.is_running(), "it to be told why")
+    assert "certificate" in node.log() and "expired" in node.log()
+    cluster.put("without-it", "1", nodes=others)
+    node.kill()
+    node.write_config()
+    node.start()
+    cluster.wait_ready()

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster from `strongroom init` is safe from its first call, and its status page opens as documented."""
+
+import json
+import pathlib
+import re
+import urllib.request
+
+import pytest
+
+from harness.cluster import ROOT
+from harness.initialized import stack  # noqa: F401
+from harness.initialized import NODES, Initialized, openssl, run
+
+
+def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
+    cluster = Initialized(stack, "--audit-reads=person/", "--subjects=person/*/")
+    assert run("pki", "client", "app", "--dir=r/operator").returncode == 0
+    cluster.start_all()
+    # The client retries until the first moment at which the cluster serves.
+    assert "user name is empty" in cluster.call("r/operator/app", "put", "a", "b").stderr
+    assert cluster.root("put", "person/1/a", "b").returncode == 0
+    assert cluster.root("get", "person/1/a").stdout.strip() == "b"
+    entries = [json.loads(line) for line in cluster.root("audit", "search", "--json").stdout.splitlines()]
+    assert {"auth.rules", "put", "range"} <= {entry["operation"] for entry in entries}
+    assert "person/*/" in cluster.root("erase", "--status").stdout
+    assert "login.required" in cluster.root("auth", "disable").stderr
+
+    def set_password(password):
+        return cluster.root("user", "passwd", "root", NEW_PASSWORD=password)
+
+    def log_in(password):
+        return cluster.call("r/operator/app", "get", "person/1/a", "--user=root", PASSWORD=password)
+
+    assert "authentication failed" in log_in("x").stderr
+    assert "12 char" in set_password("Eleven-ch4r").stderr
+    assert set_password("only two classes").returncode != 0
+    assert set_password("Twelve-ch4rs").returncode == 0 and log_in("Twelve-ch4rs").returncode == 0
+
+    # The page is at the end of the documented tunnel.
+    tunnel = re.search(r"ssh -N -L \S+", cluster.made.stdout)[0]
+    assert tunnel.endswith(":127.0.0.1:2382") and tunnel in (ROOT / "docs/operations/monitoring.md").read_text()
+    for path, part in (("", b"<title>"), ("status", b'"n2"'), ("history", b"[")):
+        with urllib.request.urlopen(f"http://127.0.0.1:{cluster.page_ports[1]}/{path}") as page:
+            assert part in page.read()
+
+
+@pytest.mark.parametrize("algorithm", ["rsa:2048", "ed25519"])
+def test_an_existing_intermediate_ca_issues_the_certificates(stack, algorithm):
+    openssl("req -x509 -newkey ed25519 -nodes -keyout top.key -out top.crt -subj /CN=top")
+    openssl(f"req -x509 -newkey {algorithm} -nodes -keyout ca.key -out ca.crt -subj /CN=ca -CA top.crt -CAkey top.key")
+    key, certificate, top = (pathlib.Path(name).read_text() for name in ("ca.key", "ca.crt", "top.crt"))
+    pathlib.Path("all.pem").write_text(certificate + top + key)
+    cluster = Initialized(stack, "--ca-cert=all.pem", "--ca-key=ca.key")
+    assert pathlib.Path("r/n1/tls/ca.crt").read_text() == certificate
+    assert not any(key in path.read_text() for path in pathlib.Path("r").rglob("*") if path.is_file())
+    cluster.start_all()
+    assert cluster.root("put", "a", "b").returncode == 0
+    leaf = run("init", "--name=r", "--out=s", *NODES, "--ca-cert=r/operator/root.crt", "--ca-key=r/operator/root.key")
+    assert "not a CA" in leaf.stderr and not pathlib.Path("s").exists()

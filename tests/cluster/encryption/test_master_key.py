@@ -1,0 +1,284 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Where a master key comes from, and how it changes."""
+
+import contextlib
+import http.server
+import os
+import re
+import shutil
+import socket
+import subprocess
+import threading
+
+import pytest
+from cryptography.exceptions import InvalidTag
+
+from harness import search
+from harness.admin import metric
+from harness.audit.report import Page
+from harness.cluster import PATIENCE_S, ROOT, free_port, wait_for
+from harness.encryption.rotation import change_master_key, keys
+
+EXAMPLES = ROOT / "deploy" / "master-key"
+SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
+soak = pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="STRONGROOM_SOAK is not set")
+
+
+def run(*words):
+    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def start_with(cluster, **setting):
+    node = cluster.nodes[0]
+    node.kek = setting
+    node.write_config()
+    cluster.start()
+    cluster.put("kept", "yes")
+    return node
+
+
+def crash(node):
+    node.kill()
+    node.cluster.start()
+    assert node.cluster.get("kept") == "yes"
+
+
+def write_keys(path, *lines):
+    path.unlink()
+    path.touch(mode=0o600)
+    path.write_text("".join(line.hex() + "\n" for line in lines))
+
+
+def test_the_runbook_with_a_crash_after_each_step(one_node):
+    node = start_with(one_node)
+    old = search.master_key(node)
+    before = search.data_keys(node, old)
+    with open(node.data_dir / "keyring", "rb") as former:
+        change_master_key(node, lambda _: crash(node))
+        assert set(former.read()) == {0}
+    crash(node)
+    assert search.data_keys(node) == before
+    with pytest.raises(InvalidTag):
+        search.data_keys(node, old)
+
+
+def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
+    node = one_node.nodes[0]
+    node.environment = {"CREDENTIALS_DIRECTORY": str(node.dir)}
+    start_with(one_node, kek_credential="kek")
+    stays = one_node.strongroom("key", "rewrap", check=False)
+    assert stays.returncode == 1 and "the master key stays" in stays.stderr and "restart" in stays.stderr
+    assert keys(one_node, "master")[0]["source"] == "kek_credential"
+    Page(one_node).says("encryption", "attention", "The master key of n1 is on its machine.")
+    assert "systemd-run" in node.run_once("--check").stderr
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(node.dir))
+    assert node.run_once("--check").returncode == 0
+
+
+def test_the_evidence_does_not_vouch_for_a_command(one_node):
+    start_with(one_node, kek_command=f"env TOKEN=hunter2 cat {one_node.nodes[0].kek_path}")
+    page = Page(one_node)
+    page.says("encryption", "unknown", "The master key of n1 comes from a command. This page cannot see where")
+    page.lacks("encryption", "is on its machine")
+    assert [row["source"] for row in page["Keys that open them"]] == ["kek_command"]
+    assert "hunter2" not in str(page.report)
+    page = Page(one_node, "--key-service", "Vault in London")
+    page.says("encryption", "ok", "The operator states, and this page has not checked, that it asks: Vault in London")
+
+
+def test_a_command_that_misbehaves_changes_nothing(one_node):
+    script = one_node.dir / "source"
+    script.write_text(good := f"cat {one_node.nodes[0].kek_path}")
+    node = start_with(one_node, kek_command=f"sh {script}")
+    keyring = (node.data_dir / "keyring").read_bytes()
+    for text, reason in ((f"{good}; echo hunter2 >&2; exit 3", "exit code 3"), ("echo hunter2", "8 bytes"),
+                         ("true", "0 bytes"), ("yes", "too much"), (f"{good};" * 5, "up to 4 lines"),
+                         ("head -c 32 /dev/urandom", "another master key each time")):
+        script.write_text(text)
+        refused = one_node.strongroom("key", "rewrap", check=False)
+        checked = node.run_once("--check")
+        assert refused.returncode == 1 and reason in refused.stderr
+        assert checked.returncode == 2 and "kek_command" in checked.stderr
+        assert "hunter2" not in refused.stderr + checked.stderr + node.log()
+    wait_for(lambda: "could not start again" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
+             "a new data key to be refused")
+    assert (node.data_dir / "keyring").read_bytes() == keyring
+
+    script.write_text(good)
+    assert node.stop() == 0
+    one_node.strongroom("check", "--config", node.config_path)
+    survivor = node.data_dir.rename(node.dir / "survivor")
+    one_node.strongroom("recover", "--config", node.config_path, "--survivor", f"{survivor}=command:A=b {good}",
+                        "--i-know-they-are-gone")
+    one_node.start()
+    assert one_node.get("kept") == "yes"
+
+
+def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
+    one_node.nodes[0].keys = {"master_age_ms": 1}
+    node = start_with(one_node)
+    wait_for(lambda: "overdue" in keys(one_node, "master")[0]["obstacle"], "the key to be overdue")
+    obstacle = keys(one_node, "master")[0]["obstacle"]
+    Page(one_node).says("keys", "attention", f"The change of the master key of n1 does not go on: {obstacle}")
+    write_keys(node.kek_path, new := os.urandom(32), search.master_key(node))
+    wait_for(lambda: "a new master key wraps" in node.log(), "the new key")
+    assert search.data_keys(node, new)
+    assert [one_node.strongroom("key", "rewrap", check=False).returncode for _ in range(2)] == [0, 1]
+
+
+def test_a_running_node_tests_its_command(one_node):
+    script, running = one_node.dir / "source", one_node.dir / "running"
+    script.write_text(good := f"cat {one_node.nodes[0].kek_path}")
+    one_node.storage["scrub_interval_ms"] = 200
+    one_node.nodes[0].keys = {"master_check_ms": 1}
+    node = start_with(one_node, kek_command=f"sh {script}")
+    for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "does not open"):
+        script.write_text(text)
+        wait_for(lambda: metric(node, "restart_check_failed") == 1, "the finding")
+        wait_for(lambda reason=reason: reason in node.log(), "its reason")
+        script.write_text(good)
+        wait_for(lambda: metric(node, "restart_check_failed") == 0, "the check to pass")
+    script.write_text(f"touch {running}; sleep 600")
+    wait_for(running.exists, "a command that hangs")
+    assert node.stop() == 0
+    assert "hunter2" not in node.log() and "took more than" not in node.log()
+
+
+def test_a_finding_stays_until_the_command_runs_again(one_node):
+    runs = one_node.dir / "runs"
+    one_node.storage["scrub_interval_ms"] = 100
+    node = start_with(one_node)
+    node.kill()
+    node.kek = {"kek_command": f"echo >>{runs}; test $(wc -l <{runs}) = 1 && cat {node.kek_path}"}  # works once
+    node.write_config()
+    node.start()
+    wait_for(lambda: "the next restart may fail" in node.log(), "the finding")
+    missing = node.config_path.rename(node.dir / "away")
+    wait_for(lambda: node.log().count("the next restart may fail") == 2, "another finding")
+    missing.rename(node.config_path)
+    wait_for(lambda: "passes again" in node.log(), "the other check to pass")
+    assert metric(node, "restart_check_failed") == 1 and runs.read_text() == "\n\n"
+
+
+def test_a_rewrap_waits_for_a_slow_command(one_node):
+    """Twice 5.5 s is more than the timeout of other calls."""
+    slow = one_node.dir / "slow"
+    node = start_with(one_node, kek_command=f"test -e {slow} && sleep 5.5; cat {one_node.nodes[0].kek_path}")
+    write_keys(node.kek_path, os.urandom(32), search.master_key(node))
+    slow.touch()
+    one_node.strongroom("key", "rewrap")
+
+
+# ---- The examples ----
+
+def serve_and_change(cluster, example, *words):
+    wrapped = cluster.dir / "wrapped"
+    wrapped.write_text(old := run(EXAMPLES / example, "new", *words))
+    node = start_with(cluster, kek_command=f"{EXAMPLES / example} open {wrapped}")
+    wrapped.write_text((new := run(EXAMPLES / example, "new", *words)) + old)
+    cluster.strongroom("key", "rewrap")
+    wrapped.write_text(new)
+    crash(node)
+    wrapped.write_text(old)
+    assert "does not open" in node.run_once("--check").stderr
+    wrapped.write_text(new)
+    return node
+
+
+def need(*programs):
+    for program in programs:
+        if shutil.which(program) is None:
+            pytest.skip(f"{program} is not installed")
+
+
+def export(monkeypatch, **variables):
+    for name, value in variables.items():
+        monkeypatch.setenv(name, str(value))
+
+
+@contextlib.contextmanager
+def server(port, *words):
+    def listens():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            wait_for(listens, words[0])
+            yield
+        finally:
+            process.kill()
+
+
+def test_the_tpm_command_fails_without_a_tpm(tmp_path):
+    need("systemd-creds")
+    if subprocess.run(["systemd-creds", "has-tpm2"], capture_output=True, check=False).returncode == 0:
+        pytest.skip("this machine has a TPM")
+    command = re.search(r"systemd-creds encrypt .*", (ROOT / "docs/operations/keys.md").read_text())[0]
+    (tmp_path / "KEY_FILE").write_bytes(os.urandom(32))
+    done = subprocess.run(command.replace("/etc/strongroom/", "").split(), cwd=tmp_path, capture_output=True, text=True,
+                          env={**os.environ, "SYSTEMD_CREDENTIAL_SECRET": str(tmp_path / "secret")}, check=False)
+    assert done.returncode != 0 and not (tmp_path / "master.cred").exists()
+
+
+def test_vault_transit_prints_the_reason_of_the_server(tmp_path, monkeypatch):
+    need("curl", "jq")
+    responses = [(403, b'{"errors":["permission denied"]}'), (200, b'{"data":{"plaintext":"AAEC"}}\n')]
+
+    class Vault(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            status, body = responses.pop(0)
+            self.send_response(status)
+            self.end_headers()
+            self.wfile.write(body)
+
+    (file := tmp_path / "file").write_text("text\n")
+    with http.server.HTTPServer(("127.0.0.1", 0), Vault) as vault:
+        threading.Thread(target=lambda: [vault.handle_request() for _ in range(2)], daemon=True).start()
+        export(monkeypatch, VAULT_ADDR=f"http://127.0.0.1:{vault.server_port}", VAULT_TOKEN_FILE=file)
+        done = subprocess.run([EXAMPLES / "vault-transit", "open", file], capture_output=True, text=True, check=False)
+        assert done.returncode != 0 and "403" in done.stderr and "permission denied" in done.stderr
+        assert run(EXAMPLES / "vault-transit", "open", file) == "000102\n"
+
+
+def test_pkcs11(one_node, tmp_path, monkeypatch):
+    need("softhsm2-util", "pkcs11-tool")
+    (tmp_path / "tokens").mkdir()
+    (tmp_path / "softhsm").write_text(f"directories.tokendir = {tmp_path}/tokens\n")
+    (tmp_path / "pin").write_text("123456\n")
+    export(monkeypatch, SOFTHSM2_CONF=tmp_path / "softhsm", PKCS11_MODULE=SOFTHSM,
+           PKCS11_PIN_FILE=tmp_path / "pin", PKCS11_HASH="SHA-1")
+    run(*"softhsm2-util --init-token --free --label strongroom --pin 123456 --so-pin 654321".split())
+    run(*f"pkcs11-tool --module {SOFTHSM} --pin 123456 --keypairgen --key-type rsa:2048 --id 01".split())
+    node = serve_and_change(one_node, "pkcs11")
+    (tmp_path / "pin").write_text("000000\n")
+    assert "exit code" in node.run_once("--check").stderr
+
+
+@soak
+def test_aws_kms(one_node, monkeypatch):
+    need("moto_server", "aws")
+    port = free_port()
+    export(monkeypatch, AWS_ENDPOINT_URL=f"http://127.0.0.1:{port}", AWS_DEFAULT_REGION="eu-west-2",
+           AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
+    with server(port, "moto_server", "-p", str(port)):
+        key = run(*"aws kms create-key --query KeyMetadata.KeyId --output text".split())
+        serve_and_change(one_node, "aws-kms", key.strip())
+
+
+@soak
+def test_vault_transit(one_node, tmp_path, monkeypatch):
+    vault = "bao" if shutil.which("bao") else "vault"
+    need(vault, "curl", "jq")
+    port = free_port()
+    (tmp_path / "token").write_text("root")
+    export(monkeypatch, VAULT_ADDR=f"http://127.0.0.1:{port}", VAULT_TOKEN="root", VAULT_TOKEN_FILE=tmp_path / "token")
+    with server(port, vault, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root",
+                f"-dev-listen-address=127.0.0.1:{port}"):
+        wait_for(lambda: subprocess.run([vault, "secrets", "enable", "transit"], check=False).returncode == 0,
+                 "the transit engine")
+        run(vault, "write", "-f", "transit/keys/strongroom")
+        node = serve_and_change(one_node, "vault-transit")
+    assert "exit code" in node.run_once("--check").stderr

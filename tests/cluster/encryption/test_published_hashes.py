@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""No hash that is stored or shown unencrypted confirms a guess of records or audit entries."""
+
+import hashlib
+import re
+
+from harness.audit.cluster import configure, wait_on
+from harness.cluster import wait_for
+from harness.erasure.cluster import put  # noqa: F401
+from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.investigator import Investigator, u32
+
+STATE_HASH_AT = {"snapshots": 69, "changes": 70}  # in the first chunk (docs/formats/archive.md)
+
+
+def start_alone(there):  # noqa: F811
+    del there.cluster.nodes[1:]
+    configure(there.nodes)
+    there.cluster.start()
+    wait_on(there.cluster)
+    return there.nodes[0]
+
+
+def test_only_keyed_hashes_are_published(there):  # noqa: F811
+    node = start_alone(there)
+    put(node, b"person/1/hiv", b"positive")
+    there.wait_shipped()
+    wait_for(lambda: list(there.target.rglob("*.srp")), "a restore test result")
+    shown = there.cluster.strongroom("snapshot", "list", "--json").stdout
+    there.end()
+    restored = there.restore()
+    assert re.search("state hash +[0-9a-f]{64}", restored.stdout), restored.stderr
+    shown += restored.stdout
+    files = b"".join(path.read_bytes() for path in there.target.rglob("*.sr[mp]"))
+    archives = list(there.target.rglob("*.sra"))
+    assert archives
+    for archive in archives:
+        found = Investigator(there.key)
+        found.read_archive(archive.read_bytes())
+        [stream] = found.texts
+        for plain in stream[-32:], stream[4 + STATE_HASH_AT[archive.parent.name]:][:32]:
+            assert len(set(plain)) > 16 or not any(plain), "this is no hash"
+            assert not any(plain) or (plain not in files and plain.hex() not in shown)
+
+
+def test_audit_blocks_have_secret_salts(there):  # noqa: F811
+    put(start_alone(there), b"person/1/hiv", b"positive")
+    there.cluster.strongroom("audit", "export", there.path / "export")
+    rest, pieces = (there.path / "export").read_bytes(), []
+    while rest:
+        pieces.append(rest[4:4 + u32(rest)])
+        rest = rest[4 + u32(rest):]
+    assert b"audit.extend" in pieces[1][26:], "the entries follow the salt"
+    before, salts = bytes(32), set()
+    for block in pieces[1:]:
+        assert hashlib.sha256(before + block[:-32]).digest() == block[-32:]
+        assert block[10:26] != hashlib.sha256(before + bytes(32)).digest()[:16], "the salt key is all zeros"
+        salts.add(block[10:26])
+        before = block[-32:]
+    assert len(salts) == len(pieces) - 1 >= 2

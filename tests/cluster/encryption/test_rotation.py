@@ -1,0 +1,301 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Data keys and the archive secret change while the cluster serves, and the old ones are gone."""
+
+import contextlib
+import os
+import random
+import re
+import shutil
+import time
+import urllib.request
+
+import pytest
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+from harness import search
+from harness.audit import cluster as audited
+from harness.cluster import Cluster, wait_for
+from harness.encryption.ca_change import change_ca
+from harness.encryption.rotation import change_data_keys, change_master_key, keys, start, wait_destroyed
+from harness.settings import SOAK, reload
+from harness.stock import Load, connect
+
+soak = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK is not set")
+SMALL = {"log_segment_bytes": 1 << 20}
+
+
+@pytest.fixture
+def three(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 3, storage=SMALL, election_timeout_ms=1000)) as cluster:
+        audited.configure(cluster.nodes, reads=["load/"])
+        yield cluster
+
+
+def fill(cluster, count):
+    records = {f"record/{i}".encode(): os.urandom(10000) for i in range(count)}
+    with contextlib.closing(connect(cluster.nodes[0])) as client:
+        lease = client.lease(3600)
+        for i, (key, value) in enumerate(records.items()):
+            client.put(key, value, lease=lease if i % 2 else None)
+    return records
+
+
+def assert_whole(cluster, records, load=None):
+    """After a crash of all, so that each reads its disk with the keys that are left."""
+    cluster.close()
+    for node in cluster.nodes:
+        cluster.strongroom("check", "--config", node.config_path)
+    cluster.start()
+    for node in cluster.nodes:
+        with contextlib.closing(connect(node)) as client:
+            assert all(client.get(key)[0] == value for key, value in records.items())
+            assert all(int(client.get(key)[0]) >= value for key, value in (load.last if load else {}).items())
+        assert "is not taken" not in node.log()
+
+
+def former(node):
+    return next((key for key in reversed(keys(node.cluster, "data", node)) if key["state"] != "active"), {})
+
+
+def log_keys(node):
+    """The ids of the data keys in the preambles of its log's files."""
+    found = set()
+    for path in (node.data_dir / "log").iterdir():
+        with open(path, "rb") as file:
+            found.add(int.from_bytes(file.read(24)[20:], "big"))
+    return found - {0}
+
+
+def assert_took_turns(cluster):
+    absences = sorted(absence for node in cluster.nodes for absence in re.findall(
+        r'ts=(\S+)[^\n]*msg="?draining.*?ts=(\S+)[^\n]*msg="?up\b', node.log(), re.S))
+    assert len(absences) == len(cluster.nodes)
+    assert all(back < gone for (_, back), (gone, _) in zip(absences, absences[1:]))
+
+
+def test_all_keys_change_under_load(three, record_property):
+    start(three)
+    records = fill(three, 3000 if SOAK else 30)
+    old = {node: search.node_keys(node) for node in three.nodes}
+    for node, needles in old.items():  # the searches find what is there
+        found = search.in_memory(node.process.pid, needles)
+        assert {name.split()[0] for name in found} >= {"data", "names", "log", "records"}
+        assert set(search.in_directory(node.dir, needles)) == {"master as text"}
+        check = (node.data_dir / "log" / "vote").read_bytes()[40:48]
+        needles["what the old key has sealed"] = check  # each file of the log has it
+        assert search.in_directory(node.data_dir, needles)
+
+    for node, needles in old.items():
+        secret = load_pem_private_key(three.pki.read(f"{node.name}.key"), None).private_numbers().private_value
+        needles.update({f"tls {order}": secret.to_bytes(32, order) for order in ("big", "little")})
+        assert "tls little" in search.in_memory(node.process.pid, needles)
+
+    with Load(three.nodes, *((48, 16) if SOAK else (2, 1, 0.05))) as load:
+        wait_for(lambda: len(load.written) > 10, "the load to run")
+        for node in three.nodes:
+            change_master_key(node)
+        change_data_keys(three)
+        change_ca(three, load.reconnect)
+    assert load.failures == []
+    record_property("figures", f"{len(load.threads)} clients, {len(load.written)} writes, {load.reads} reads, "
+                    f"{load.retries} retries, longest gap {load.longest_gap():.2f} s")
+
+    assert_took_turns(three)
+    for node, needles in old.items():
+        assert search.in_directory(node.dir, needles) == {}
+        del needles["what the old key has sealed"]  # no secret
+        wait_for(lambda: "tls little" not in search.in_memory(node.process.pid, needles) or time.sleep(1),
+                 "the connections of the old certificate to end")
+        assert search.in_memory(node.process.pid, needles) == {}
+        assert list(search.data_keys(node)) == [2] and log_keys(node) == {2}
+        with pytest.raises(InvalidTag):
+            search.data_keys(node, needles["master"])
+        assert not (node.data_dir / "reseal").exists()
+        assert "needs an image" not in node.log()
+    assert_whole(three, records, load)
+    assert len(audited.verify(three)) == 3
+    for change in ("rewrap", "rotate", "destroy"):
+        entries = audited.search(three, "--operation", f"keys.{change}")
+        assert set(re.findall(r"node=\w+(?= former=)", str(entries))) == {"node=n1", "node=n2", "node=n3"}
+
+
+def test_planned_stops_wait_for_the_restart_lock(three):
+    rotating, drained, terminated = three.nodes
+    start(three)
+    fill(three, 2)
+    three.strongroom("drain", drained.name)
+    assert drained.wait_exit() == 0
+    three.strongroom("key", "rotate", "data", rotating.name, nodes=[rotating])
+    wait_for(lambda: f"{drained.name} holds the restart lock" in rotating.log(), "the rotation to wait")
+    terminated.process.terminate()
+    wait_for(lambda: "waiting for the restart lock" in terminated.log(), "the stop to wait")
+    three.put("quorum", "kept", nodes=[rotating])
+
+    drained.start()
+    assert terminated.wait_exit() == 0
+    assert "rule overridden" not in terminated.log() and "is in place" not in rotating.log()
+    terminated.start()
+    wait_for(lambda: "resealed state is in place" in rotating.log(), "the rotation to continue")
+
+
+@soak
+def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
+    node, _, other = three.nodes
+    node.keys = {"reseal_bytes_per_second": 400000}
+    three.client = {"drain_timeout_ms": 1000}
+    start(three)
+    records = fill(three, 40)
+    other.kill()
+    wait_for(lambda: not three.members([node])["members"][other.name]["up"], "the loss to be known")
+    three.strongroom("key", "rotate", "data", node.name)
+    three.put("new", "key", nodes=[node])
+    assert log_keys(node) == {1, 2}
+
+    wait_for((node.data_dir / "reseal" / "state" / "data.mdb").exists, "the copy to begin")
+    node.kill()
+    node.start()
+    wait_for(lambda: "cannot spare" in former(node).get("obstacle", ""), "the node to wait")
+    assert former(node)["state"] == "waiting" and "is in place" not in node.log()
+    assert "cannot spare" in three.strongroom("key", "wait", node.name, "--for", "1", check=False).stderr
+    three.strongroom("key", "rotate", "data", node.name)  # its copy is of no use now
+
+    hidden = node.kek_path.rename(node.dir / "hidden")
+    other.start()
+    wait_for(lambda: "key file" in former(node).get("obstacle", ""), "the source to be missed")
+    assert former(node)["state"] == "waiting"  # it keeps its copy, and does not stop
+    hidden.rename(node.kek_path)
+    wait_for(lambda: "resealed state is in place" in node.log(), "the exchange")
+    node.kill()
+    node.start()
+    wait_destroyed(three)
+    assert list(search.data_keys(node)) == [3]
+    assert_whole(three, records)
+
+
+@soak
+def test_crashes_at_any_moment(three):
+    start(three)
+    records = fill(three, 50)
+    for node in three.nodes:
+        node.keys = {"data_age_ms": 1}  # one change follows the other
+        reload(node, {})
+    marks = ["a new data key", "draining", "resealed state", "storage open", "destroyed"]
+    with Load(three.nodes, 4, 0, 0.005) as load:
+        for mark in marks * 4:
+            seen = {node: node.log().count(mark) for node in three.nodes}
+            node = wait_for(lambda: next((n for n in three.nodes if n.log().count(mark) > seen[n]), None), mark)
+            time.sleep(random.choice([0, random.random() / 10, random.random()]))
+            three.check_alive()
+            node.kill()
+            node.start()
+    three.close()
+    for node in three.nodes:
+        node.keys = None
+        node.write_config()
+        node.start()
+    wait_destroyed(three)
+    assert len(audited.verify(three)) == 3
+    assert all(min(search.data_keys(node)) > 2 for node in three.nodes)
+    assert_whole(three, records, load)
+
+
+def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
+    node = one_node.nodes[0]
+    start(one_node)
+    records = fill(one_node, 150)
+    assert node.stop() == 0
+    node.keys = {"data_uses": 250}
+    one_node.storage = {"disk_reserve_bytes": min(shutil.disk_usage(node.dir).free * 3 // 4, 1 << 40)}
+    start(one_node)
+    wait_for(lambda: "of free disk" in former(node).get("obstacle", ""), "the lack of room")
+    one_node.put("still", "writes")
+    wait_for(lambda: any(name.startswith("records 2.") for name in search.node_keys(node)),
+             "the old state to seal under the new key")
+    with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/metrics") as page:
+        assert re.findall(rb'key_overdue{kind="(.*)"} 1', page.read()) == [b"data"]
+    assert node.stop() == 0
+    one_node.storage, node.keys = {}, None
+    node.write_config()
+    node.start()
+    wait_destroyed(one_node)
+    assert list(search.data_keys(node)) == [2]
+    assert_whole(one_node, records)
+
+
+@soak
+def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
+    node = one_node.nodes[0]
+    node.keys = {"reseal_bytes_per_second": 65536}
+    start(one_node)
+    records = fill(one_node, 100)
+    assert node.stop() == 0  # so that its disk has all of them
+    one_node.start()
+    one_node.strongroom("key", "rotate", "data")
+    wait_for(lambda: former(node).get("percent"), "the copy to be under way")
+    needles = search.node_keys(node)
+    assert {"data 1", "data 2", "names 1", "names 2"} <= set(search.in_memory(node.process.pid, needles))
+    reload(node, {"cluster.sealers": ["app"]})
+    one_node.strongroom("seal", "--reason", "a test")
+    wait_for(lambda: not search.in_memory(node.process.pid, needles), "the keys to be wiped")
+    node.keys = None
+    node.write_config()
+    one_node.strongroom("unseal", "--config", node.config_path)
+    wait_destroyed(one_node)
+    assert_whole(one_node, records)
+
+
+def test_only_administrators_and_only_at_level_7(one_node):
+    node = one_node.nodes[0]
+    node.administrators = ["app"]
+    plain = node.cluster_config
+    node.cluster_config = lambda: {**plain(), "feature_level": 6}
+    start(one_node)
+    one_node.pki.client("guest")
+    for words in (["list"], ["rewrap"], ["rotate", "data"], ["rotate", "archive"]):
+        assert "PERMISSION_DENIED" in one_node.strongroom("key", *words, client="guest", check=False).stderr
+    for kind in ("data", "archive"):
+        assert "feature level 7" in one_node.strongroom("key", "rotate", kind, check=False).stderr
+
+
+def test_a_restore_follows_the_archive_secrets(one_node):
+    node = one_node.nodes[0]
+    target, public, private = (one_node.dir / name for name in ("target", "public", "private"))
+    target.mkdir()
+    private.touch(mode=0o600)
+    made = one_node.strongroom("keygen", "--recovery", "--out", public).stdout
+    private.write_text(re.search("^strongroom-recovery-private-1 .*", made, re.M)[0])
+    node.offsite = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500, "drill": "false",
+                    "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
+    node.keys = {"archive_uses": 8, "archive_age_ms": 86400000}
+    audited.configure([node])
+    start(one_node)
+    assert [key["source"] for key in keys(one_node, "recovery")] == [str(public)]
+    first, = wait_for(lambda: keys(one_node, "archive"), "the first secret")
+    one_node.put("k", "first")
+    revision = one_node.revision()
+    one_node.strongroom("snapshot", "now")
+
+    one_node.strongroom("key", "rotate", "archive")
+    second, old = keys(one_node, "archive")
+    assert (old["state"], old["fingerprint"]) == ("former", first["fingerprint"])
+    assert second["fingerprint"] != first["fingerprint"] and second["due_ms"] > second["created_ms"] > 0
+    wait_for(lambda: one_node.put("k", "last") or time.sleep(0.4) or len(keys(one_node, "archive")) > 2,
+             "the secret to be used up")
+    one_node.strongroom("snapshot", "now")
+    newest = keys(one_node, "archive")[0]["fingerprint"]
+    one_node.strongroom("keygen", "--recovery", "--out", another := one_node.dir / "another")
+    reload(node, {"offsite.recovery_keys": [public, another], "keys.archive_age_ms": 0})
+    assert len({key["fingerprint"] for key in keys(one_node, "recovery")}) == 2
+    assert keys(one_node, "archive")[0]["due_ms"] == 0
+
+    node.offsite = None
+    node.write_config()
+    for words, value in (([], "last"), (["--signed-by", newest, "--at", str(revision)], "first")):
+        node.kill()
+        shutil.rmtree(node.data_dir)
+        one_node.strongroom("restore", "--from", f"file://{target}", "--recovery-key", private,
+                            "--config", node.config_path, *words)
+        one_node.start()
+        assert one_node.get("k") == value
+        assert audited.verify(one_node)

@@ -1,0 +1,271 @@
+# SPDX-License-Identifier: Apache-2.0
+"""strongroom seal and unseal."""
+
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+
+import grpc
+import pytest
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+from harness import messages, search
+from harness.admin import admin
+from harness.audit import cluster as audited
+from harness.cluster import STRONGROOMD, Cluster, wait_for
+from harness.command import Command, told
+from harness.encryption.seal import is_sealed, unseal, wait_sealed
+from harness.faults import disk
+from harness.process import hear, start_managed
+from harness.runbook import Runbook, blocks
+from harness.settings import SOAK, configure, reload
+from harness.workload import Workload
+
+SEALERS = {"cluster.sealers": ["app"], "audit.enabled": True}
+RECORD = "a diagnosis that nobody may see"
+
+
+def secrets_of(node):
+    key = load_pem_private_key(node.cluster.pki.read(f"{node.name}.key"), None)
+    return {**search.node_keys(node), "record": RECORD.encode(),
+            "tls": key.private_numbers().private_value.to_bytes(32, "little")}
+
+
+def open_ports(node):
+    """Its client and peer sockets that listen or are connected."""
+    rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
+    return [row for row in rows if int(row[1][-4:], 16) in (node.client_port, node.peer_port)
+            and row[3] in ("01", "0A")]
+
+
+def children(node):
+    return [int(pid) for path in Path(f"/proc/{node.process.pid}/task").glob("*/children")
+            for pid in path.read_text().split()]
+
+
+def wait_entry(node, operation, detail):
+    wait_for(lambda: any((entry["operation"], entry.get("certificate")) == (operation, node.name)
+                         and detail in entry["detail"]
+                         for entry in audited.search(node.cluster, "--user", node.name, nodes=[node])),
+             f"{operation} in the audit")
+
+
+@pytest.fixture
+def three(tmp_path):
+    with closing(Cluster(tmp_path, 3)) as cluster:
+        for node in cluster.nodes:
+            configure(node, SEALERS)
+        cluster.start()
+        audited.wait_on(cluster)
+        yield cluster
+
+
+class Timed(Workload):
+    """Knows when the last answer came."""
+
+    def __setattr__(self, name, value):
+        super().__setattr__(name, value)
+        if name in ("reads", "writes"):
+            self.answered = time.monotonic()
+
+
+def test_sealed_under_load(three, record_property):
+    clients = 32 if SOAK else 1
+    slowest = 0
+    with Timed(three, clients, clients) as workload:
+        for _ in range(10 if SOAK else 1):
+            three.put("record", RECORD)
+            workload.wait_writes(500 if SOAK else 20)
+            secrets = {node: secrets_of(node) for node in three.nodes}
+            for node in three.nodes:
+                assert {"data 1", "tls", "record"} <= set(search.in_memory(node.process.pid, secrets[node]))
+                assert open_ports(node)
+            began = time.monotonic()
+            Runbook(three, "seal", None, REASON="a drill",
+                    STRONGROOM_ENDPOINTS=three.nodes[0].endpoint).run_block(blocks("seal")[0])
+            for node in three.nodes:
+                wait_sealed(node)
+                wait_for(lambda: not children(node), "the wiper to end")
+            answered = workload.answered
+            for node in three.nodes:
+                assert list(search.in_memory(node.process.pid, {**secrets[node], "control": b"a drill"})) == ["control"]
+                assert not open_ports(node)
+                assert "data.mdb" not in subprocess.getoutput(f"ls -l /proc/{node.process.pid}/fd")
+                assert admin(node, "/livez")[0] == 200 and "strongroom_sealed 1" in admin(node, "/metrics")[1]
+            assert workload.answered == answered
+            slowest = max(slowest, answered - began)
+            for node in three.nodes:
+                unseal(node)
+            three.wait_ready()
+        workload.wait_writes(20)
+    for node in three.nodes:
+        workload.check_end(node)
+        assert "strongroom_sealed 0" in admin(node, "/metrics")[1]
+        wait_entry(node, "node.seal", "by app: a drill")
+        wait_entry(node, "node.unseal", f"by uid {os.getuid()}")
+    audited.verify(three)
+    assert three.nodes[0].stop() == 0
+    record_property("figures", f"{workload.writes} writes; the last answer {slowest:.2f} s after the command began")
+    assert slowest < 1 or not SOAK  # the default run shares its machine
+
+
+def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
+    hung, dead, last = three.nodes
+    hung.process.send_signal(signal.SIGSTOP)
+    dead.kill()
+    with Command(three).start("seal", "--timeout", "600", "--user", "root") as command:
+        wait_sealed(last)  # while the first endpoint hangs
+        hung.kill()
+        output, errors = command.communicate()
+    assert command.returncode == 1 and b"2 of the nodes MAY STILL SERVE" in errors
+    assert [line.split(b": ")[:2] for line in output.splitlines()] == [
+        [b"n1", b"NOT CONFIRMED"], [b"n2", b"NOT CONFIRMED"], [b"n3", b"sealed"]]
+    (dead.data_dir / "sealed").touch()
+    dead.start()
+    wait_sealed(dead)
+    unseal(last)
+    last.kill()  # before there is a majority
+    last.start()
+    unseal(dead)
+    hung.start()
+    three.wait_ready()
+    wait_entry(last, "node.seal", "by app")
+
+
+def test_a_member_that_lies_cannot_confirm_for_another(tmp_path):
+    with closing(Cluster(tmp_path, 3)) as cluster:
+        honest, away, liar = cluster.nodes
+        cluster.bootstrap()
+        configure(honest, SEALERS)
+        honest.start()
+        wait_for(honest.status, "its port")
+        victim = {"id": int(cluster.members([honest])["members"]["n2"]["id"], 16), "name": "n2",
+                  "client_urls": [away.endpoint, f"https://127.0.0.1:{liar.peer_port}"]}
+        pair = grpc.ssl_server_credentials([(cluster.pki.read("n3.key"), cluster.pki.read("n3.crt"))])
+
+        def pose(port, member):
+            def confirm(*_):
+                server.stop(10)
+                return messages.SealResponse(header={"member_id": member}, members=[victim]).SerializeToString()
+            server = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler(
+                "strongroom.v1.Node", {"Seal": grpc.unary_unary_rpc_method_handler(confirm)})])
+            server.add_secure_port(f"127.0.0.1:{port}", pair)
+            server.start()
+            return server
+
+        servers = [pose(liar.client_port, 1), pose(liar.peer_port, victim["id"])]
+        result = cluster.strongroom("seal", nodes=[honest], check=False)
+        for server in servers:
+            server.stop(0)
+        assert "n2: sealed" in result.stdout and "n2: NOT CONFIRMED" in result.stdout and result.returncode == 1
+
+
+def test_it_is_a_permission_of_its_own(one_node):
+    [node] = one_node.nodes
+    one_node.pki.client("officer")
+    one_node.start()
+
+    def seals(client):
+        [result] = told(one_node, "seal", client=client, check=False)
+        assert result["sealed"] or "cluster.sealers" in result["error"]
+        return result["sealed"]
+
+    assert not seals("app") and not seals("n1")
+    reload(node, {"cluster.administrators": ["app"], "cluster.sealers": ["officer"]})
+    assert not seals("app") and not seals("n1")
+    assert one_node.strongroom("reload", client="officer", check=False).returncode == 1
+    assert seals("officer")
+    configure(node, {"cluster.administrators": ["app"]})
+    unseal(node)
+    assert not seals("officer") and seals("app")
+
+
+def test_it_stays_sealed_until_an_unseal_works(one_node):
+    [node] = one_node.nodes
+    one_node.start()
+    one_node.put("record", RECORD)
+    secrets = secrets_of(node)
+    node.config_path.write_text("half: [")
+    node.process.send_signal(signal.SIGUSR2)
+    wait_for(lambda: 'msg="sealed"' in node.log(), "a seal without a configuration")
+    node.write_config()
+    wait_sealed(node)
+    assert "in use" in node.run_once().stderr
+    for end in (node.stop, node.kill):
+        assert not end()
+        node.start()
+        wait_sealed(node)
+
+    def fails():
+        return Command(one_node).fails(1, "unseal", "--config", node.config_path)
+
+    away = node.kek_path.rename(node.dir / "away")
+    assert str(node.kek_path) in fails()
+    one_node.strongroom("keygen", "--out", node.kek_path)
+    assert "stays sealed" in fails()
+    away.replace(node.kek_path)
+    node.config_path.write_text(node.config_path.read_text().replace(
+        f"kek_file: {node.kek_path}", f"kek_command: until test -e {away}; do sleep 0.1; done; false"))
+    with Command(one_node).start("unseal", "--config", node.config_path) as command:
+        wait_for(lambda: is_sealed(node, "unsealing"), "it to say that it may have keys")
+        away.touch()
+        assert command.wait() == 1
+    node.write_config()
+    with socket.create_server((node.address, node.peer_port)):  # it fails when it has its keys
+        assert "in use" in fails()
+    wait_for(lambda: 'msg="sealed"' in node.log().partition("in use")[2], "a new seal")
+    assert not search.in_memory(node.process.pid, secrets)
+    for was_sealed in (True, False):
+        assert told(one_node, "unseal", "--config", node.config_path)[0]["was_sealed"] == was_sealed
+    assert node.stop() == 0
+    one_node.start()
+    assert one_node.get("record") == RECORD
+
+
+def test_under_systemd_after_an_upgrade_with_a_target_that_hangs(one_node, monkeypatch):
+    [node] = one_node.nodes
+    binary = shutil.copy(STRONGROOMD, node.dir)
+    monkeypatch.setattr("cluster.STRONGROOMD", Path(binary))
+    one_node.strongroom("keygen", "--recovery", "--out", node.dir / "recovery")
+    node.offsite = {"recovery_keys": [node.dir / "recovery"], "targets": [
+        {"name": "far", "url": "s3://bucket/x", "region": "far", "credentials_command": "sleep 600"}]}
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        start_managed(node, manager)
+        wait_for(lambda: hear(manager, "") or children(node), "the command for credentials")
+        os.unlink(binary)
+        node.process.send_signal(signal.SIGUSR2)
+        hear(manager, "STATUS=sealed")
+        hear(manager, "WATCHDOG=1")
+        wait_for(lambda: not children(node), "the command to be killed")
+        assert Path(f"/proc/{node.process.pid}/comm").read_text() == "strongroomd\n"
+
+
+def test_with_a_disk_that_hangs(one_node):
+    if disk.missing() or b"san_init" in STRONGROOMD.read_bytes():
+        pytest.skip(disk.missing() or "a sanitized build has no wiper")
+    [node] = one_node.nodes
+    with closing(disk.Disk(node.data_dir)) as volume, closing(one_node):
+        configure(node, {**SEALERS, "storage.log_segment_bytes": 1 << 20})
+        one_node.start()
+        key = {"data": search.data_keys(node)[1]}
+        assert search.in_memory(node.process.pid, key)
+        with Workload(one_node) as workload:
+            workload.wait_writes(20)
+            volume.freeze()
+            try:
+                one_node.strongroom("seal")
+                [wiper] = children(node)  # it shares the old memory
+                wait_for(lambda: not open_ports(node), "closed connections")
+                wait_for(lambda: not search.in_memory(wiper, key), "the key to be wiped")
+            finally:
+                volume.thaw()
+            wait_sealed(node)
+            unseal(node)
+            workload.wait_writes(20)
+        workload.check_end(node)

@@ -1,0 +1,292 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A person is erased: no copy gives the records back, and everybody else's are whole."""
+
+import concurrent.futures
+import json
+import os
+import re
+import shutil
+import signal
+
+import pytest
+
+from harness import messages, search
+from harness.audit import cluster as audited
+from harness.backup.restore import listing
+from harness.cluster import wait_for
+from harness.encryption.seal import unseal, wait_sealed
+from harness.erasure.cluster import ask  # noqa: F401
+from harness.erasure.cluster import erase  # noqa: F401
+from harness.erasure.cluster import put  # noqa: F401
+from harness.erasure.cluster import records  # noqa: F401
+from harness.erasure.cluster import start_with_subjects  # noqa: F401
+from harness.erasure.cluster import status  # noqa: F401
+from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import wait_complete  # noqa: F401
+from harness.erasure.cluster import restore_anew
+from harness.erasure.investigator import Investigator, derive
+from harness.faults.inject import give_clocks, set_clock
+from harness.runbook import Runbook
+from harness.settings import SOAK, reload
+
+HER = b"person/4711/"
+SECRET = b"diagnosis of 4711"
+
+
+def others(state):
+    return {key: value for key, value in state.items() if not key.startswith(HER)}
+
+
+def live_a_year(there, count):
+    """{revision: records} of as many full backups."""
+    states = {}
+    for turn in range(count):
+        for node in there.nodes:
+            set_clock(node, turn * 366 * 86400 / (count - 1))
+        node = there.nodes[turn % 3]
+        put(node, b"person/%d/notes" % turn, b"notes of %d" % turn)
+        put(node, b"person/47110/notes", b"her neighbour in %d" % turn)
+        put(node, b"ward/1", b"nobody's in %d" % turn)
+        put(node, HER + b"notes", SECRET + b" before %d" % turn)
+        # Her value is in a compare, in a branch that is not taken, and in a remembered answer.
+        write = {"request_put": {"key": HER + b"notes", "value": SECRET + b" %d" % turn, "prev_kv": True}}
+        expected = {"key": HER + b"notes", "target": "VALUE", "value": SECRET + b" before %d" % turn}
+        answer = ask(node, messages.TxnRequest(compare=[expected], success=[write], failure=[write]),
+                     metadata=[("strongroom-request-id", f"{turn:032x}")])
+        assert answer.succeeded
+        revision = answer.header.revision
+        states[revision] = records(node)
+        there.cluster.strongroom("snapshot", "now")
+        wait_for(lambda: list(there.target.glob(f"*/snapshots/*-{revision}.srm")), "its backup")
+    return states
+
+
+def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
+    cluster = there.cluster
+    give_clocks(cluster)
+    there.nodes[0].offsite.update(retention={"last": 200, "changes_days": 400}, drill=SOAK)
+    audited.configure(cluster.nodes)
+    start_with_subjects(cluster)
+    audited.wait_on(cluster)
+    there.wait_shipped()
+    states = live_a_year(there, 53 if SOAK else 3)
+    last = there.wait_shipped()
+
+    # The control: before the erasure, the same search gets everything.
+    away = cluster.followers()[0]
+    here = [node for node in cluster.nodes if node is not away]
+    assert away.stop() == 0
+    before = Investigator(there.key).read_target(there.target).read_node(away)
+    hers = before.opens(HER)
+    assert len(hers) == 2 * len(states) and all(SECRET in value for value in hers)
+    keys = {"her key": hers[SECRET + b" 0"], "epoch key": derive(bytes(32), b"E", before.seed())}
+    needles = {**keys, "seed": before.seed(), "her value": SECRET, "unsealed": b"nobody's"}
+    assert before.finds(needles) == set(needles) - {"her value"}
+    traces = os.geteuid() == 0
+    assert not traces or set(search.in_memory(here[0].process.pid, keys)) == set(keys)
+    backups = {name: digest for name, digest in listing(there.target).items()
+               if name.endswith((".sra", ".srm"))}
+
+    told = erase(cluster, HER.decode(), "--wait", "1", code=5)
+    assert told["records"] == 1 and told["had_key"] and not told["complete"]
+    wait_for(lambda: [one.name for one in status(here[0]).holders if not one.destroyed] == [away.name],
+             "all but the member that is away")
+    assert status(here[0]).record.completed == 0
+    away.start()
+    wait_complete(here[0], 1)
+    for node in cluster.nodes:
+        assert records(node) == records(node, revision=last) == others(states[last])
+        assert not traces or search.in_memory(node.process.pid, keys) == {}
+
+    if traces:  # a seal also wipes everybody else's keys, and what lies in freed memory
+        kept = {"a kept key": before.opens(b"person/0/")[b"notes of 0"], "seed": needles["seed"]}
+        assert "a kept key" in search.in_memory(here[0].process.pid, kept)
+        here[0].process.send_signal(signal.SIGUSR2)
+        wait_sealed(here[0])
+        wait_for(lambda: not search.in_memory(here[0].process.pid, kept), "its memory to be wiped")
+        unseal(here[0])
+        cluster.wait_ready()
+        assert records(here[0]) == others(states[last])
+
+    asked, completed = [entry for entry in audited.search(cluster, "--key", HER.decode() + "notes")
+                        if entry["operation"].startswith("erasure")]
+    assert asked["operation"] == "erasure.erase" and "article 17" in asked["detail"]
+    assert completed["operation"] == "erasure.complete" and completed["outcome"] == "ok"
+
+    after = Investigator(there.key)
+    cluster.close()
+    for node in cluster.nodes:
+        after.read_node(node)
+    after.read_target(there.target)
+    assert backups.items() <= listing(there.target).items(), "no backup has changed"
+    cluster.strongroom("verify", "--from", there.url, "--recovery-key", there.key)
+    for revision, state in states.items():
+        done = restore_anew(there, "--at", str(revision), "--bump", "0")
+        assert "1 records of erased subjects, and 0" in done.stdout, done.stderr
+        assert "as the manifest says" in done.stdout
+        after.read_node(there.nodes[0])
+        node = there.start()
+        assert records(node) == records(node, revision=revision) == others(state)
+    audited.verify(cluster)
+    assert after.sealed >= before.sealed
+    assert after.finds(needles) == {"unsealed"} and after.opens(HER) == {}
+    assert len(after.opens(b"person/47110/")) == len(states)
+    record_property("figures", f"{len(backups) // 2} archives, {len(states)} restored; 0 of her "
+                               f"{len(hers)} values open with any of {len(after.keys)} keys")
+
+
+def fingerprint(cluster):
+    return json.loads(cluster.strongroom("snapshot", "status", "--json").stdout)["fingerprint"]
+
+
+def test_the_keys_at_the_target_and_a_restored_cluster(there):
+    cluster = there.cluster
+    node, section = there.nodes[0], there.nodes[0].offsite
+    cluster.nodes = [node]
+    node.write_config()
+    cluster.start()
+    put(node, HER + b"old", b"from before the pattern")
+    there.wait_shipped()
+    # The only full backup knows no pattern.
+    reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period_ms": 0})
+    wait_for(lambda: status(node).record.patterns, "the pattern")
+    put(node, HER + b"notes", SECRET)
+    put(node, b"person/1/notes", b"one")
+    put(node, b"ward/1", b"nobody's")
+    early = there.wait_shipped()
+    [first] = there.target.glob("subjects/*/*")
+    old_keys = first.read_bytes()
+    unfinished = there.target / ".incoming-keys-0"  # of a writer that was killed
+    unfinished.write_bytes(old_keys)
+    output = Runbook(cluster, "erasure", node, SUBJECT=HER.decode(), REASON="article 17").run()
+    assert "2 records deleted" in output and "1 erasures, 1 complete" in output
+    assert not first.exists() and not unfinished.exists()
+
+    first.write_bytes(old_keys)  # a late writer
+    put(node, HER + b"notes", b"she is back")
+    put(node, b"person/2/notes", b"newer than the keys at the target")
+    there.wait_shipped()
+    [second] = there.target.glob("subjects/*/*")
+    second.unlink()  # somebody's mistake
+    put(node, b"ward/1", b"nobody's")
+    there.wait_shipped()
+    put(node, b"person/3/notes", b"newer again")
+    there.wait_shipped()
+    state, old_cluster = records(node), f"{node.status().header.cluster_id:016x}"
+    node.kill()
+
+    [second] = there.target.glob("subjects/*/*")
+    new_keys = second.read_bytes()
+    for content, word in ((old_keys, "swapped"), (b"\0\0\0\0" + new_keys[4:], "edited"), (b"", "truncated")):
+        second.write_bytes(content)
+        assert word in restore_anew(there).stderr and not node.data_dir.exists()
+    second.unlink()
+    first.write_bytes(old_keys)  # they would bring her back
+    assert "nor a newer one" in restore_anew(there, "--at", str(early)).stderr
+    assert "subjects' keys" in cluster.strongroom("verify", "--from", there.url, check=False).stdout
+    assert "4 whose keys are lost" in restore_anew(there, "--drop-keyless").stdout
+    assert "3 whose keys are lost" in restore_anew(there, "--stale-keys", "--drop-keyless").stdout
+    assert "do not open 3 records" in restore_anew(there, "--stale-keys").stderr
+    first.unlink()
+    second.write_bytes(new_keys)
+
+    assert restore_anew(there).returncode == 0
+    node.subjects = "[]"  # no pattern, but the grace period of 0
+    assert records(there.start(section)) == state  # the patterns come with it
+    there.wait_shipped()
+    erase(cluster, "person/1/", "--wait", "0")
+    wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
+    assert old_cluster in status(node).holders[-1].problem and status(node).record.completed == 1
+    assert second.read_bytes() == new_keys
+    second.unlink()
+    wait_complete(node, 2)
+    options = ["--cluster", old_cluster, "--keys-signed-by", fingerprint(cluster)]
+    assert restore_anew(there, *options, "--at", str(early)).returncode == 0
+    assert records(there.start()) == {b"ward/1": b"nobody's"}
+    assert restore_anew(there, *options).returncode == 0
+    del state[b"person/1/notes"]
+    assert records(there.start()) == state
+
+
+@pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
+def test_the_keys_follow_a_new_recovery_key(there):
+    cluster, node, newer = there.cluster, there.nodes[0], there.path / "newer.key"
+    start_with_subjects(cluster)
+    put(node, b"person/1/notes", b"one")
+    early = there.wait_shipped()
+    put(node, b"person/2/notes", b"two")
+    cluster.close()
+    made = cluster.strongroom("keygen", "--recovery", "--out", there.path / "newer.pub")
+    newer.touch(0o600)
+    newer.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout)[0])
+    for other in cluster.nodes[1:]:
+        other.offsite = {**node.offsite, "recovery_keys": [there.path / "newer.pub"]}
+    start_with_subjects(cluster)
+    erase(cluster, "person/3/")
+    wait_for(lambda: len({path.stem[-16:] for path in there.target.glob("subjects/*/*")}) == 2,
+             "keys for both, since members disagree")
+    assert there.restore("--at", str(early), "--to", there.path / "aside").returncode == 0
+    cluster.close()
+    node.offsite["recovery_keys"] = [there.path / "newer.pub"]
+    start_with_subjects(cluster)
+    erase(cluster, "person/3/")
+    cluster.strongroom("snapshot", "now")
+    cluster.close()
+    assert "--keys-recovery-key" in restore_anew(there, "--at", str(early)).stderr
+    assert restore_anew(there, "--at", str(early), "--keys-recovery-key", newer).returncode == 0
+    assert records(there.start()) == {b"person/1/notes": b"one"}
+    assert restore_anew(there, "--recovery-key", newer).returncode == 0
+    assert len(records(there.start())) == 2
+
+
+def test_a_cluster_that_was_set_back_takes_nobodys_key(there):
+    cluster, node = there.cluster, there.nodes[0]
+    cluster.nodes = [node]
+    start_with_subjects(cluster)
+    put(node, HER + b"notes", SECRET)
+    there.wait_shipped()
+    assert node.stop() == 0
+    shutil.copytree(node.data_dir, node.dir / "monday")
+    cluster.start()
+    for _ in range(5):
+        put(node, b"person/tuesday/notes", b"only in backups")
+    there.wait_shipped()
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    (node.dir / "monday").rename(node.data_dir)
+    cluster.start()
+    erase(cluster, HER.decode(), "--wait", "0")
+    wait_for(lambda: "set back" in status(node).holders[-1].problem, "the hold")
+    for _ in range(10):  # past the old revisions
+        put(node, b"ward/1", b"")
+    assert node.stop() == 0
+    cluster.start()
+    cluster.strongroom("snapshot", "now")
+    assert Investigator(there.key).read_target(there.target).opens(b"person/tuesday/")
+    assert status(node).record.completed == 0
+
+
+@pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
+def test_erasures_while_keys_change(there):
+    cluster, node = there.cluster, there.nodes[0]
+    start_with_subjects(cluster)
+    for number in range(20):
+        put(node, b"person/%d/notes" % number, b"notes")
+    there.wait_shipped()
+    old = set(search.data_keys(node))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        changes = pool.submit(lambda: [cluster.strongroom("key", "rotate", kind)
+                                       for kind in ("data", "archive")])
+        for number in range(8):
+            while cluster.strongroom("erase", f"person/{number}/", "--reason", "x", "--yes", "--wait",
+                                     str(number % 2), check=False).stdout == "":
+                cluster.check_alive()
+        changes.result()
+    wait_for(lambda: not any(old & set(search.data_keys(one)) for one in cluster.nodes), "new keys")
+    cluster.wait_ready()
+    erase(cluster, "person/8/")
+    assert all(len(records(one)) == 11 for one in cluster.nodes)
+    cluster.close()
+    left = Investigator(there.key).read_target(there.target).read_node(node)
+    assert [number for number in range(20) if not left.opens(b"person/%d/" % number)] == [*range(9)]
+    assert restore_anew(there).returncode == 0 and len(records(there.start())) == 11

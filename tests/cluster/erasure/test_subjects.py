@@ -1,0 +1,205 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clients do not notice that values are sealed, nor that others are erased meanwhile."""
+
+import concurrent.futures
+import itertools
+import os
+import random
+import time
+
+import grpc
+import pytest
+
+from harness import messages
+from harness.audit import cluster as audited
+from harness.cluster import Cluster, wait_for
+from harness.command import Command
+from harness.erasure.cluster import (PATTERN, ask, call, erase, history, put, records, refusal, start_with_subjects,
+                                     status, wait_complete)
+from harness.erasure.investigator import Investigator
+
+soak = pytest.mark.skipif("STRONGROOM_SOAK" not in os.environ, reason="takes long: STRONGROOM_SOAK")
+
+
+def random_request(chooser):
+    def key():
+        return chooser.choice([b"person/1/a", b"person/1/", b"person/2/a", b"person/3", b"person//a"])
+
+    def value():
+        return chooser.choice([b"", b"a", b"b", bytes(28) + b"\0\0\0\1\0\x09"])  # as if sealed
+
+    def operation(depth):
+        return chooser.choice([
+            {"request_put": {"key": key(), "value": value(), "prev_kv": True}},
+            {"request_put": {"key": key(), "value": value()}},
+            {"request_put": {"key": key(), "ignore_value": True}},
+            {"request_delete_range": {"key": key(), "prev_kv": True}},
+            {"request_range": {"key": b"p", "range_end": b"q", "sort_target": "VALUE", "limit": 3}},
+            *([{"request_txn": transaction(0)}] if depth else [])])
+
+    def transaction(depth):
+        return {"compare": [{"key": key(), "range_end": chooser.choice([b"", b"q"]), "target": "VALUE",
+                             "result": chooser.randrange(4), "value": value()}],
+                "success": [operation(depth)], "failure": [operation(depth)]}
+    return messages.TxnRequest(**transaction(1))
+
+
+def outcome(channel, request, **options):
+    try:
+        answer = call(channel, request, **options)
+    except grpc.RpcError as error:
+        return error.details()
+    answer.ClearField("header")
+    return answer
+
+
+def test_answers_are_those_of_a_cluster_without_subjects(one_node, tmp_path):
+    (tmp_path / "plain").mkdir()
+    plain = Cluster(tmp_path / "plain", 1)
+    [node], [other] = one_node.nodes, plain.nodes
+    chooser = random.Random(1)
+    try:
+        plain.start()
+        start_with_subjects(one_node)
+        with node.channel() as ours, other.channel() as theirs:
+            for number in range(200):
+                request, again = random_request(chooser), [("strongroom-request-id", f"{number:032x}")]
+                expected = outcome(theirs, request)
+                assert outcome(ours, request, metadata=again) == expected, request
+                assert outcome(ours, request, metadata=again) == expected, request
+            assert status(node).subjects == 2 and history(node, 60) == history(other, 60)
+            assert call(ours, messages.HashKVRequest()).hash == call(theirs, messages.HashKVRequest()).hash
+            requests = [messages.PutRequest(key=b"person/1/a", value=bytes(1536 * 1024 - less))
+                        for less in range(30, 130, 25)]
+            limits = [outcome(theirs, request) for request in requests]
+            assert "too large" in limits[0] and limits[-1] == messages.PutResponse()
+            assert [outcome(ours, request) for request in requests] == limits
+    finally:
+        plain.close()
+
+
+def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
+    start_with_subjects(one_node)
+    [node], command = one_node.nodes, Command(one_node)
+    repeats = {}
+    for number in (1, 2):
+        put(node, b"person/%d/a" % number, b"first of %d" % number)
+        request = messages.PutRequest(key=b"person/%d/a" % number, value=b"second", prev_kv=True)
+        repeats[number] = {"request": request, "metadata": [("strongroom-request-id", f"{number:032x}")]}
+        ask(node, **repeats[number])
+    for subject in ("person/", "person/1", "person/1/a", "ward/1/"):
+        assert "no pattern" in command.fails(2, "erase", subject, "--reason", "x", "--yes")
+        assert "subject:" in refusal(node, messages.EraseRequest(subject=subject.encode(), reason="x"))
+    assert "reason:" in refusal(node, messages.EraseRequest(subject=b"person/1/"))
+    assert "--yes" in command.fails(2, "erase", "person/1/", "--reason", "x")
+    for typed, code in (("yes", 2), ("person/1/", 0)):
+        assert len(records(node)) == 2
+        with command.terminal("erase", "person/1/", "--reason", "x", "--wait", "0") as terminal:
+            terminal.expect("Type the subject")
+            terminal.type(typed + "\n")
+            terminal.finish(code)
+
+    assert ask(node, **repeats[2]).prev_kv.value == b"first of 2"
+    assert "answer" in refusal(node, **repeats[1])
+    assert "already used" in refusal(node, **{**repeats[2], "request": messages.PutRequest(
+        key=b"person/2/a", value=b"third", prev_kv=True)})
+    assert records(node) == {b"person/2/a": b"second"}
+    assert [(event.kv.key, event.kv.value, event.prev_kv.value) for event in history(node, 3)] == [
+        (b"person/2/a", b"first of 2", b""), (b"person/2/a", b"second", b"first of 2"),
+        (b"person/1/a", b"", b"")]
+    one_node.etcdctl("snapshot", "save", tmp_path / "etcd.db")
+    exported = (tmp_path / "etcd.db").read_bytes()
+    assert b"first of 2" in exported and b"first of 1" not in exported
+
+    node.kill()
+    node.subjects = [PATTERN, "person/*/visit/*/"]
+    node.write_config()
+    assert "erasure.subjects[1]: overlaps" in node.run_once("--check").stderr
+    node.subjects, node.administrators = ["'*/1/'"], ["somebody"]
+    node.write_config()
+    one_node.start()
+    assert "has not taken its pattern" in refusal(node, messages.PutRequest(key=b"ward/1/a"))
+    assert "administrators" in refusal(node, messages.EraseRequest(subject=b"person/2/", reason="x"))
+    assert records(node) == {b"person/2/a": b"second"}
+
+
+def test_writes_that_erasures_overtake_are_sealed_again(one_node):
+    audited.configure(one_node.nodes)
+    start_with_subjects(one_node)
+    audited.wait_on(one_node)
+    [node] = one_node.nodes
+    wanted = {b"person/%d/a" % number: b"%d" % number for number in range(200)}
+    with node.channel() as channel, concurrent.futures.ThreadPoolExecutor(16) as pool:
+        requests = [messages.PutRequest(key=key, value=value) for key, value in wanted.items()]
+        requests += [messages.EraseRequest(subject=b"person/x/", reason="x")] * 140
+        random.Random(1).shuffle(requests)
+        list(pool.map(lambda request: call(channel, request), requests))
+    node.kill()
+    one_node.start()
+    assert records(node) == wanted and node.status().header.revision == 201
+    wait_complete(node, 140)
+    assert len(audited.search(one_node, "--operation", "put")) == 200
+
+
+@soak
+def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
+    cluster = there.cluster
+    there.nodes[0].offsite.update(every_ms=10000, claim_timeout_ms=2000)
+    cluster.storage["memtable_entries"] = 32
+    start_with_subjects(cluster)
+    kept, gone, until = {}, [], time.monotonic() + 40
+
+    def write(node):
+        with node.channel() as channel:
+            for number in itertools.takewhile(lambda _: time.monotonic() < until, itertools.count()):
+                subject = f"person/{node.name}-{number}/".encode()
+                time.sleep(0.02)
+                if isinstance(outcome(channel, messages.PutRequest(key=subject, value=subject)), str):
+                    continue
+                if number % 25:
+                    kept[subject] = subject
+                elif not isinstance(outcome(channel, messages.EraseRequest(subject=subject, reason="x")), str):
+                    gone.append(subject)
+
+    def is_whole(node):
+        found = records(node)
+        return kept.items() <= found.items() and not found.keys() & gone
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writers = pool.map(write, cluster.nodes)
+        while time.monotonic() < until:
+            time.sleep(random.uniform(0.5, 3))
+            for node in random.sample(cluster.nodes, random.choice([1, 1, 3])):
+                node.kill()
+                node.start()
+            cluster.wait_ready()
+        list(writers)
+
+    # A member is rebuilt from a snapshot. Its old self is removed, so another key signs.
+    first, second, third = cluster.nodes
+    wait_complete(first, len(gone))
+    assert second.stop() == 0
+    cluster.strongroom("rebuild", "--config", second.config_path)
+    second.start()
+    cluster.wait_ready()
+    cluster.wait_caught_up()
+    erase(cluster, "person/nobody/")
+    assert len(gone) > 10 and all(map(is_whole, cluster.nodes))
+    put(first, b"ward/1", b"last")
+    there.wait_shipped()
+    assert not any("cannot be restored" in node.log() for node in cluster.nodes)
+    cluster.close()
+    left = Investigator(there.key).read_target(there.target).read_node(third)
+    assert left.opens(next(iter(kept))) and not any(map(left.opens, gone[:20]))
+
+    first.data_dir.rename(first.dir / "old")
+    assert there.restore().returncode == 0
+    assert is_whole(there.start())
+    first.kill()
+    first.data_dir.rename(first.dir / "restored")
+    cluster.strongroom("recover", "--config", first.config_path, "--survivor",
+                       f"{first.dir}/old={first.kek_path}", "--i-know-they-are-gone")
+    assert is_whole(there.start())
+    wait_for(lambda: status(first).record.former_clusters, "the record to be its own")
+    assert erase(cluster, next(iter(kept)).decode())["had_key"]
+    record_property("figures", f"{len(kept)} subjects kept, {len(gone)} erased")

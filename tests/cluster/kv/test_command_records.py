@@ -1,0 +1,235 @@
+# SPDX-License-Identifier: Apache-2.0
+"""strongroom get, put, del, range, txn, watch, lease, export and import."""
+
+import json
+import os
+import re
+import subprocess
+
+import pytest
+
+from harness.cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
+from harness.command import Command  # noqa: F401
+from harness.command import next_line  # noqa: F401
+from harness.command import sr  # noqa: F401
+
+ALL_BYTES = bytes(range(256))
+
+
+def lines_of(records):
+    return "".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in records).encode()
+
+
+def test_a_pipe_gets_the_value_alone(sr, tmp_path):
+    [first] = sr.json("put", "one", "blue")
+    assert sr("get", "one") == b"blue" and sr.cluster.get("one") == "blue"
+    sr("put", "one", stdin=ALL_BYTES)
+    assert sr("get", "one") == ALL_BYTES
+    (tmp_path / "empty").touch()
+    sr("put", "one", "--file", tmp_path / "empty", stdin=b"not this")
+    assert sr("get", "one", "--stale") == b""
+    assert sr.json("get", "one", "--revision", str(first["revision"])) == [
+        {"key": "one", "value": "blue", "version": 1, "create_revision": first["revision"],
+         "mod_revision": first["revision"]}]
+    assert sr.json("del", "one")[0]["deleted"] == 1
+    assert "no record" in sr.fails(3, "get", "one")
+    assert json.loads(sr.run(["get", "one", "--json"], 3, b"", {}).stderr)["exit_code"] == 3
+
+
+def test_ranges(sr):
+    sr("import", "-", stdin=lines_of([("z/a", "1\t\n"), ("z/b", "2"), ("z/c", "3"), ("z0", "4")]))
+    assert sr("range", "z/") == b"z/a\t1\\t\\n\nz/b\t2\nz/c\t3\n"
+    assert sr("range", "z/", "--limit", "2", "--keys-only") == b"z/a\nz/b\n"
+    assert sr("get", "z/", "--prefix") == sr("range", "z/")
+    assert sr("range", "z/b", "--end", "z/c") == b"z/b\t2\n"
+    assert sr("range", "z/c", "--from-key", "--count") == b"2\n"
+    assert sr.json("del", "z/", "--prefix")[0]["deleted"] == 3
+    assert sr("range", "z/") == b"" and sr("range").endswith(b"z0\t4\n")
+
+
+def test_deleting_many_records_needs_confirmation(sr):
+    sr("import", "-", stdin=lines_of((f"many/{i}", "") for i in range(101)))
+    assert "101 records" in sr.fails(2, "del", "many/", "--prefix")
+    assert "101 records" in sr.fails(2, "del", "many/", "--end", "many0")
+    for answer, code, left in (("\n", 1, b"101\n"), ("y\n", 0, b"89\n")):
+        with sr.terminal("del", "many/1", "--prefix") as terminal:
+            terminal.expect("Delete 12 records?")
+            terminal.type(answer)
+            terminal.finish(code)
+        assert sr("range", "many/", "--count") == left
+    sr("import", "-", stdin=lines_of((f"many/{i}", "") for i in range(101)))
+    assert sr.json("del", "many/", "--prefix", "--yes")[0]["deleted"] == 101
+
+
+def test_durations_have_units(sr):
+    for text, seconds in (("90", 90), ("90s", 90), ("15m", 900), ("1h", 3600), ("7d", 604800)):
+        assert sr.json("lease", "grant", text)[0]["ttl_seconds"] == seconds
+
+
+def test_enabling_authentication_says_how_to_create_root(sr):
+    assert "strongroom user add root" in sr.fails(1, "auth", "enable")
+
+
+def test_a_terminal_gets_a_table(sr):
+    sr("txn", "put", "t/日本", "a", "put", "t/longer", "b" * 500)
+    plain = sr.shown("range", "t/", NO_COLOR="1")
+    assert [line[:11] for line in plain.replace("日本", "wide").splitlines()] == [
+        "KEY       V", "t/longer  1", "t/wide    1"]
+    assert "... (500 bytes)" in plain
+    coloured = sr.shown("range", "t/")
+    assert coloured != plain == re.sub(r"\x1b\[\d+m", "", coloured) == sr.shown("range", "t/", TERM="dumb")
+
+
+def test_records_do_not_command_a_terminal(sr):
+    lease = sr("lease", "grant", "600").strip()
+    key = "evil\x9b\u202e"
+    [put] = sr.json("put", key, "--lease", lease, stdin=ALL_BYTES + key.encode())
+    for words in (["get", key], ["range", key], ["txn", "get", key], ["export", key], ["lease", "get", lease],
+                  ["watch", key, "--limit", "1", "--revision", str(put["revision"])]):
+        for form in ("text", "json"):
+            shown = re.sub(r"\r +\r", "", sr.shown(*words, "-o", form, NO_COLOR="1"))
+            assert "evil" in shown and re.fullmatch(r"[ -~\n\t]*", shown), words
+
+
+def test_txn(sr):
+    words = "if version bed = 0 then put bed else else get bed".split()
+    assert sr(*["txn", *words]).startswith(b"succeeded")
+    [answer] = sr.json("txn", *words, code=4)
+    assert not answer["succeeded"] and answer["responses"][0]["records"][0]["value"] == "else"
+    script = b'if value bed != x\nif version bed < 2 if mod_revision bed > 1 if lease bed = 0\n' \
+             b'put "a bed" "\\u0000\\n" del-prefix be'
+    assert sr.json("txn", stdin=script)[0]["responses"] == [
+        {"operation": "put"}, {"operation": "del-prefix", "deleted": 1}]
+    assert sr("get", "a bed") == b"\0\n"
+
+
+@pytest.mark.parametrize("words, says", [
+    (["get"], "too few"), (["get", "a", "--from-key"], "does not take"), (["get", "a", "--what"], "--what"),
+    (["get", "a", "-o", "xml"], "no such format"), (["get", "a", "--revision", "1x"], "--revision"),
+    (["del", "", "--prefix"], "empty"), (["del", "a", "--prefix", "--from-key"], "exclude"),
+    (["put", "a", "b", "--repeat", "12"], "--repeat"), (["put", "a", "b", "--fence"], "strongroom lock"),
+    (["put", "a", "--file", "/dev/zero"], "more than"), (["put", "a", "b", "--lease", ""], "--lease"),
+    (["lease"], "say grant, renew"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
+    (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"), (["txn"], "empty"),
+    (["txn", *["get", "a"] * 129], "128"), (["import"], "FILE"), (["import", "/dev/zero"], "10 MiB"),
+    (["stauts"], "did you mean `strongroom status`?"), (["backup"], "did you mean `strongroom snapshot`?"),
+    (["lease", "revok"], "did you mean `revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
+    (["lease", "grant", "1w"], "DURATION"), (["lease", "grant", "h"], "DURATION"), (["get", "a", "--limit", "1"], "--prefix"),
+])
+def test_mistakes(sr, words, says):
+    assert says in sr.fails(2, *words)
+
+
+def test_nobody_listens(sr):
+    dead = f"127.0.0.1:{free_port()}"
+    for words in (["put", "a", "b"], ["watch", "a"], ["status"], ["role", "add", "a"]):
+        error = sr.fails(1, *words, "--endpoints", dead, "--timeout", "600")
+        assert dead in error and "may have happened" not in error
+
+
+def test_a_full_disk_is_no_success(sr):
+    sr("put", "full", "x")
+    with open("/dev/full", "wb") as full:
+        for command, code in (("get", 7), ("export", 1)):
+            assert subprocess.call([STRONGROOM, command, "full"], stdout=full, env=sr.environment({})) == code
+
+
+def test_watch_outlives_a_restart(sr):
+    at = sr.json("put", "w/1", "a")[0]["revision"]
+    with sr.start("watch", "w/", "--prefix", "--previous", "--revision", str(at), "--limit", "2") as watch:
+        assert next_line(watch) == f"{at}\tput\tw/1\ta"
+        sr.nodes[0].kill()
+        sr.cluster.start()
+        sr("del", "w/1")
+        assert next_line(watch) == f"{at + 1}\tdelete\tw/1\t\ta"
+        assert watch.wait(PATIENCE_S) == 0
+    sr.cluster.etcdctl("compact", str(at + 1))
+    assert f"begins at revision {at + 1}" in sr.fails(1, "watch", "w/1", "--revision", str(at))
+
+
+def test_leases(sr):
+    lease = sr("lease", "grant", "600").decode().strip()
+    sr("put", "leased", "x", "--lease", lease)
+    assert {"lease": lease} in sr.json("lease", "list")
+    assert sr.json("lease", "renew", lease) == [{"lease": lease, "ttl_seconds": 600}]
+    assert sr.json("lease", "get", lease)[0]["records"] == [{"key": "leased"}]
+    exported = sr("export", "leased")
+    sr("lease", "revoke", lease)
+    sr.fails(3, "lease", "get", lease)
+    assert sr.json("import", "-", stdin=exported) == [{"imported": 0, "left_out": 1}]
+    sr.fails(3, "get", "leased")
+    sr("import", "-", "--with-leased", stdin=exported)
+    assert sr("get", "leased") == b"x"
+    lease = sr("lease", "grant", "5").strip()
+    with sr.start("lease", "keep-alive", lease) as keeper:
+        assert "renewed" in next_line(keeper)
+        sr("lease", "revoke", lease)
+        assert keeper.wait(PATIENCE_S) == 6
+
+
+def test_an_unknown_outcome_is_resolved(cluster):
+    """The leader takes a write that it cannot commit, since its followers are gone."""
+    sr = Command(cluster)
+
+    def lose_a_write():
+        cluster.wait_caught_up()
+        leader, followers = cluster.wait_leader(), cluster.followers()
+        for node in followers:
+            node.kill()
+        result = cluster.strongroom("put", "once", "x", "--timeout", "1", nodes=[leader], check=False)
+        for node in followers:
+            node.start()
+        cluster.wait_ready()
+        return result.returncode == 5 and result.stderr
+
+    repeat = wait_for(lose_a_write, "an unknown outcome").split()[-2:]
+    assert repeat[1] in sr.fails(5, "put", "once", "x", *repeat, "--endpoints", f"127.0.0.1:{free_port()}")
+    assert sr("put", "once", "x", *repeat) == sr("put", "once", "x", *repeat)
+    assert sr.json("get", "once")[0]["version"] == 1
+
+
+def test_export_and_import(sr, tmp_path):
+    def content():
+        return [{name: value for name, value in record.items() if "revision" not in name}
+                for record in sr.json("export", "e/")]
+
+    large = os.urandom(1536 * 1024 - 64 - 11)  # the limit includes the request ID and its digest
+    sr("import", "-", stdin=lines_of((f"e/{i:04}", "é" * (i % 200)) for i in range(3000)))
+    sr("put", b"e/\xff", stdin=large)
+    sr("put", "e/surrogate", stdin=b"\xed\xa0\x80")
+    before, file = content(), tmp_path / "records"
+    assert re.search(r"% exported \d+ of 3002", sr.shown("export", "e/", "--file", file))
+    assert file.stat().st_mode & 0o777 == 0o600 and list(tmp_path.iterdir()) == [file]
+    assert "exists" in sr.fails(1, "export", "--file", file)
+    with sr.start("export", "e/") as export:  # it waits for us, and stays at its revision
+        first = next_line(export)
+        [deleted] = sr.json("del", "e/", "--prefix", "--yes")
+        assert f"{first}\n".encode() + export.stdout.read() == file.read_bytes()
+    assert re.search(r"% imported \d+ of 3002", sr.shown("import", file))
+    assert content() == before and sr("get", b"e/\xff") == large
+    assert sr.cluster.revision() - deleted["revision"] < 40
+
+
+def test_the_later_line_wins(sr):
+    sr("import", "-", stdin=lines_of([("d/0", "a"), *((f"d/{i % 150}", str(i)) for i in range(600))]))
+    assert sorted(int(record["value"]) for record in sr.json("range", "d/")) == list(range(450, 600))
+
+
+def test_a_slow_pipe_is_not_waited_for(sr):
+    with sr.start("import", "-") as process:
+        process.stdin.write(lines_of([("slow", "x")]))
+        wait_for(lambda: sr("range", "slow"), "the first record")
+        _, error = process.communicate(b"{", PATIENCE_S)
+        assert process.returncode == 1 and b"line 2" in error and b"before it are written" in error
+
+
+@pytest.mark.parametrize("line, says", [
+    ('{"key": "secret", "val', "not JSON"), ('{"key": "secret"}', '"value"'), ("[]", '"key"'),
+    ('{"key": "", "value": ""}', "1 to 32768"), ('{"key": "secret", "value_base64": "*"}', "not base64"),
+    ('{"key": "secret", "value": ""} {}', "follows"),
+])
+def test_a_bad_file_changes_nothing(sr, tmp_path, line, says):
+    (tmp_path / "file").write_bytes(lines_of((f"bad/{i}", "") for i in range(300)) + line.encode())
+    error = sr.fails(2, "import", tmp_path / "file").partition("line 301: ")[2]
+    assert says in error and "secret" not in error
+    assert sr("range", "bad/") == b""

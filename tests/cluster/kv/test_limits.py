@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a node accepts, every node can apply: the largest request of each kind is taken by all of
+them, and one that is a little larger is refused in words, and changes nothing."""
+
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.consistency import wait_equal
+from harness.messages import with_id
+from harness.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
+
+REFUSED = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED,
+           grpc.StatusCode.INTERNAL)
+
+
+class Caller:
+    def __init__(self, cluster, client="app"):
+        node = cluster.followers()[0]  # so that the leader has to take it from another member
+        self.channel = node.channel(client=client)
+        self.kv = rpc_pb2_grpc.KVStub(self.channel)
+
+    def accepts(self, request, **options):
+        """Of a request, or of a packed transaction. The answer may be deeper than Python likes."""
+        method = "Put" if isinstance(request, rpc_pb2.PutRequest) else "Txn"
+        call = self.channel.unary_unary(f"/etcdserverpb.KV/{method}", packed, None)
+        try:
+            call(request, timeout=60, **options)
+            return True
+        except grpc.RpcError as error:
+            assert error.code() in REFUSED, error
+            return False
+
+    def largest(self, make, accepted, refused):
+        """The largest number for which make(number) is accepted."""
+        assert self.accepts(make(accepted))
+        assert not self.accepts(make(refused))
+        while refused - accepted > 1:
+            middle = (accepted + refused) // 2
+            if self.accepts(make(middle)):
+                accepted = middle
+            else:
+                refused = middle
+        return accepted
+
+
+@pytest.fixture
+def caller(shared):
+    """Whatever it asks: all nodes live on, and hold the same."""
+    caller = Caller(shared)
+    yield caller
+    caller.channel.close()
+    shared.still_serves()
+    wait_equal(shared.nodes)
+    shared.etcdctl("del", "limits/", "--prefix")
+
+
+def key_bytes(caller):
+    assert caller.largest(lambda n: put(b"limits/" + b"k" * (n - 7), b"v"), 400, 40000) == 32768
+
+
+def request_bytes(caller):
+    size = caller.largest(lambda n: put(b"limits/large", b"v" * n), 1500000, 1600000)
+    assert size == pytest.approx(LIMITS["REQUEST_BYTES_MAX"], abs=200)
+
+
+def message_bytes(caller):
+    """Only what is read may be larger than what goes into the log."""
+    def compare(size):
+        return rpc_pb2.TxnRequest(compare=[rpc_pb2.Compare(
+            key=b"limits/none", target="VALUE", result="EQUAL", value=b"v" * size)])
+    size = caller.largest(compare, 1600000, 2200000)
+    assert size == pytest.approx(LIMITS["MESSAGE_BYTES_MAX"], abs=200)
+
+
+def txn_ops(caller):
+    assert caller.largest(puts, 100, 200) == LIMITS["TXN_OPS_MAX"]
+
+
+def message_depth(caller):
+    """The budget of operations ends nesting before the depth of messages does."""
+    deepest = caller.largest(nested, 100, 300)
+    assert deepest == LIMITS["TXN_OPS_MAX"]
+    assert 2 * deepest < LIMITS["MESSAGE_DEPTH_MAX"]
+
+
+def unpack_bytes(caller):
+    """Of 1.2 MB, but of nearly as much memory as may be, to the byte."""
+    most = empty_transactions(EMPTY_TRANSACTIONS).SerializeToString()
+    caller.largest(lambda size: most + if_absent(size), 100000, 160000)
+
+
+def remembered_answer_bytes(caller):
+    """A larger one is remembered as done."""
+    numbers = iter(range(1, 100))
+
+    def is_remembered(size):
+        number = next(numbers)
+        key = b"limits/id/%d" % number
+        caller.kv.Put(put(key, b"v" * size), timeout=20)
+        again = put(key, b"w", prev_kv=True)
+        assert caller.accepts(again, metadata=with_id(number))
+        try:
+            return caller.kv.Put(again, timeout=20, metadata=with_id(number)).prev_kv.value == (
+                b"v" * size)
+        except grpc.RpcError as error:
+            assert error.code() == grpc.StatusCode.ALREADY_EXISTS
+            return False
+    assert is_remembered(LIMITS["REMEMBERED_ANSWER_BYTES_MAX"] - 100)
+    assert not is_remembered(LIMITS["REMEMBERED_ANSWER_BYTES_MAX"])
+
+
+# They take a little less memory than SR_UNPACK_BYTES_MAX.
+EMPTY_TRANSACTIONS = 271875
+
+CASES = {
+    "KEY_BYTES_MAX": key_bytes,
+    "REQUEST_BYTES_MAX": request_bytes,
+    "MESSAGE_BYTES_MAX": message_bytes,
+    "TXN_OPS_MAX": txn_ops,
+    "MESSAGE_DEPTH_MAX": message_depth,
+    "UNPACK_BYTES_MAX": unpack_bytes,
+    "REMEMBERED_ANSWER_BYTES_MAX": remembered_answer_bytes,
+}
+ELSEWHERE = {
+    "APPLY_UNPACK_BYTES_MAX": "tests/unit/proto/test_command.c",
+    "REQUEST_BYTES_CEILING": "tests/cluster/kv/test_request_size.py",
+    "RESPONSE_BYTES_MAX": "tests/unit/storage/state/kv/test_txn.c",
+    "TXN_FREE_PASSES_MAX": "tests/unit/storage/state/kv/test_txn.c",
+    "TXN_WORK_MAX": "tests/unit/node/api/kv/test_long_requests.c, tests/attack/test_heavy_transactions.py",
+    "REMEMBERED_REQUESTS_MAX": "tests/unit/storage/mvcc/dedup/test_request_ids.c",
+    "TIMED_REQUESTS_MAX": "likewise",
+    "ACTOR_BYTES_MAX": "tests/cluster/auth/test_spiffe.py",
+    "SPIFFE_PREFIX": "not a limit",
+}
+
+
+@pytest.mark.parametrize("limit", CASES)
+def test_the_largest_that_is_accepted_is_applied(caller, limit):
+    CASES[limit](caller)
+
+
+def test_no_limit_of_requests_is_forgotten():
+    assert set(LIMITS) == set(CASES) | set(ELSEWHERE)
+
+
+def test_the_longest_common_name_of_a_caller(shared):
+    name = "a" * 64  # X.520
+    shared.pki.client(name)
+    caller = Caller(shared, client=name)
+    assert caller.accepts(put(b"limits/actor", b"v"))
+    caller.channel.close()
+    shared.still_serves()

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Random requests near every limit, all of them valid or a little beyond, against three nodes: no node
+ends, and their states stay equal."""
+
+import os
+import random
+import threading
+import time
+
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2
+
+from harness.admin import metric
+from harness.cluster import Cluster, wait_for
+from harness.consistency import checks, wait_equal
+from harness.messages import with_id
+from harness.near_limits import LIMITS, empty_transactions, if_absent, nested, op, packed, put, puts
+
+SOAK = os.environ.get("STRONGROOM_SOAK")
+SECONDS = float(os.environ.get("STRONGROOM_RANDOM_S") or (3600 if SOAK else 8))
+CLIENTS = 4
+KEYS = 40
+
+
+class Requests:
+    """Draws them from a seed. Keys are few, so that requests meet; values may be as large as can be."""
+
+    def __init__(self, seed):
+        self.random = random.Random(seed)
+        self.kinds = [self.put, self.put, self.delete, self.txn, self.txn, self.compact, self.deep,
+                      self.wide, self.costly]
+
+    def near(self, limit, slack=3):
+        """A number from 0 to a little more than the limit, mostly near it."""
+        return self.random.choice([self.random.randrange(slack), self.random.randrange(limit + 1),
+                                   limit - self.random.randrange(slack),
+                                   limit + self.random.randrange(slack)])
+
+    def key(self):
+        name = b"r/%d" % self.random.randrange(KEYS)
+        if self.random.random() < 0.1:
+            name = name.ljust(max(1, self.near(LIMITS["KEY_BYTES_MAX"])), b"-")
+        return name
+
+    def value(self, most=2000):
+        if self.random.random() < 0.02:
+            most = LIMITS["REQUEST_BYTES_MAX"]
+        return self.random.randbytes(8) * (self.near(most, 200) // 8)
+
+    def end(self):
+        return self.random.choice([b"", b"", b"\0", b"r0", self.key()])
+
+    def flag(self, chance=0.2):
+        return self.random.random() < chance
+
+    def put(self):
+        kept = self.flag(0.1)
+        return "Put", put(self.key(), b"" if kept else self.value(), prev_kv=self.flag(),
+                          ignore_value=kept, ignore_lease=self.flag(0.05))
+
+    def delete(self):
+        end = self.end() if self.flag(0.1) else b""
+        return "DeleteRange", rpc_pb2.DeleteRangeRequest(key=self.key(), range_end=end,
+                                                         prev_kv=self.flag())
+
+    def compact(self):
+        return "Compact", rpc_pb2.CompactionRequest(revision=self.random.randrange(1, 5000))
+
+    def range(self):
+        return rpc_pb2.RangeRequest(
+            key=self.key(), range_end=self.end(), limit=self.random.randrange(5),
+            revision=self.random.choice([0, 0, 0, 1, self.random.randrange(5000)]),
+            sort_order=self.random.randrange(3), sort_target=self.random.randrange(5),
+            keys_only=self.flag(), count_only=self.flag())
+
+    def compare(self):
+        target = self.random.randrange(5)
+        field = ["version", "create_revision", "mod_revision", "value", "lease"][target]
+        expected = self.value(20) if field == "value" else self.random.randrange(4)
+        return rpc_pb2.Compare(key=self.key(), range_end=self.end(), target=target,
+                               result=self.random.randrange(4), **{field: expected})
+
+    def operation(self, depth):
+        kind = self.random.randrange(5 if depth else 4)
+        return op([lambda: self.put()[1], lambda: self.put()[1], lambda: self.delete()[1], self.range,
+                   lambda: self.transaction(depth - 1)][kind]())
+
+    def transaction(self, depth=3):
+        few = self.random.randrange(6)
+        return rpc_pb2.TxnRequest(
+            compare=[self.compare() for _ in range(self.random.randrange(3))],
+            success=[self.operation(depth) for _ in range(few)],
+            failure=[self.operation(depth) for _ in range(self.random.randrange(6))])
+
+    def txn(self):
+        return "Txn", self.transaction()
+
+    def wide(self):
+        return "Txn", puts(self.near(LIMITS["TXN_OPS_MAX"]), b"r/wide/")
+
+    def deep(self):
+        return "Txn", nested(max(1, self.near(LIMITS["TXN_OPS_MAX"])))
+
+    def costly(self):
+        """Rarely: it takes all the memory that it may, and as long."""
+        if not self.flag(0.05):
+            return self.txn()
+        return "Txn", packed(empty_transactions(271875)) + if_absent(
+            self.random.randrange(110000, 130000))
+
+    def draw(self):
+        return self.random.choice(self.kinds)()
+
+
+class Client:
+    """Asks one request after the other, of any node, until it is stopped."""
+
+    def __init__(self, nodes, seed, stopping):
+        self.requests = Requests(seed)
+        self.channels = [node.channel() for node in nodes]
+        self.stopping = stopping
+        self.taken, self.refused, self.codes = 0, 0, set()
+        self.unavailable = set()  # why, for who has to find out
+        self.thread = threading.Thread(target=self._run)
+        self.thread.start()
+
+    def _run(self):
+        number = self.requests.random
+        while not self.stopping.is_set():
+            method, request = self.requests.draw()
+            channel = number.choice(self.channels)
+            call = channel.unary_unary(f"/etcdserverpb.KV/{method}", packed, None)
+            metadata = with_id(number.randrange(1, 1000)) if number.random() < 0.3 else None
+            try:
+                call(request, timeout=30, metadata=metadata)
+                self.taken += 1
+            except grpc.RpcError as error:
+                self.refused += 1
+                self.codes.add(error.code())
+                if error.code() == grpc.StatusCode.UNAVAILABLE:
+                    self.unavailable.add(error.details())
+
+    def join(self):
+        self.thread.join()
+        for channel in self.channels:
+            channel.close()
+
+
+@pytest.fixture
+def compared(tmp_path):
+    """Three nodes that compare their states every second."""
+    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 500, "unindexed_entries": 1000,
+                                            "log_segment_bytes": 4 << 20})
+    for node in cluster.nodes:
+        config = type(node).config(node)
+        config["cluster"]["replica_check_ms"] = 1000
+        node.config = lambda config=config: config
+        node.write_config()
+    try:
+        cluster.start()
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def test_random_requests_near_all_limits(compared, record_property):
+    seed = int(os.environ.get("STRONGROOM_SEED", random.randrange(1 << 32)))
+    print(f"STRONGROOM_SEED={seed}")
+    stopping = threading.Event()
+    clients = [Client(compared.nodes, seed + i, stopping) for i in range(CLIENTS)]
+    until = time.monotonic() + SECONDS
+    try:
+        while time.monotonic() < until:
+            compared.check_alive()
+            time.sleep(0.5)
+    finally:
+        stopping.set()
+        for client in clients:
+            client.join()
+    compared.still_serves()
+    before = checks(compared)
+    wait_for(lambda: checks(compared) >= before + 2, "the states to be compared")
+    assert all(metric(node, "replica_differences_total") == 0 for node in compared.nodes)
+    assert compared.etcdctl("alarm", "list").stdout == ""
+    wait_equal(compared.nodes)
+    taken, refused = (sum(getattr(client, what) for client in clients)
+                      for what in ("taken", "refused"))
+    codes = set().union(*(client.codes for client in clients))
+    assert taken > 0 and refused > 0
+    assert grpc.StatusCode.DATA_LOSS not in codes
+    assert set().union(*(client.unavailable for client in clients)) == set()
+    record_property("figures", f"{taken} requests taken, {refused} refused, seed {seed}")

@@ -1,0 +1,311 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Leases: they live as long as their clients renew them, whoever leads, and take their keys along."""
+
+import collections
+import os
+import queue
+import re
+import signal
+import subprocess
+import threading
+import time
+
+import etcd3
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import Cluster, wait_for
+from harness.members import set_level
+
+
+def grant(node, ttl, lease=0):
+    with node.channel() as channel:
+        return rpc_pb2_grpc.LeaseStub(channel).LeaseGrant(
+            rpc_pb2.LeaseGrantRequest(TTL=ttl, ID=lease), timeout=10).ID
+
+
+def put(node, key, lease):
+    with node.channel() as channel:
+        rpc_pb2_grpc.KVStub(channel).Put(
+            rpc_pb2.PutRequest(key=key.encode(), value=b"1", lease=lease), timeout=10)
+
+
+def time_to_live(node, lease, keys=False):
+    with node.channel() as channel:
+        return rpc_pb2_grpc.LeaseStub(channel).LeaseTimeToLive(
+            rpc_pb2.LeaseTimeToLiveRequest(ID=lease, keys=keys), timeout=10)
+
+
+class Renewals:
+    """Renews a lease all the time, at any node that answers, until it is told that it is gone. Knows
+    until when it must live by what it was told."""
+
+    def __init__(self, nodes, lease, ttl):
+        self.nodes = nodes
+        self.lease = lease
+        self.ttl = ttl
+        self.alive_until = time.monotonic() + ttl
+        self.gone_at = None
+        self.answers = 0
+        self.stopping = threading.Event()
+        self.thread = threading.Thread(target=self.run)
+
+    def __enter__(self):
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stopping.set()
+        self.thread.join()
+
+    def renew_at(self, node):
+        requests = queue.Queue()
+        with node.channel() as channel:
+            answers = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None),
+                                                                     timeout=2)
+            while not self.stopping.wait(0.2):
+                asked_at = time.monotonic()
+                requests.put(rpc_pb2.LeaseKeepAliveRequest(ID=self.lease))
+                if next(answers).TTL <= 0:
+                    self.gone_at = time.monotonic()
+                    return
+                self.alive_until = asked_at + self.ttl
+                self.answers += 1
+            requests.put(None)
+
+    def run(self):
+        at = 0
+        while not self.stopping.is_set() and self.gone_at is None:
+            try:
+                self.renew_at(self.nodes[at % len(self.nodes)])
+            except (grpc.RpcError, StopIteration):
+                at += 1
+                self.stopping.wait(0.05)
+
+
+# ---- Clients as they are ----
+
+def test_etcdctl(shared):
+    granted = shared.etcdctl("lease", "grant", "60").stdout
+    lease = re.fullmatch(r"lease (\w+) granted with TTL\(60s\)\n", granted).group(1)
+    shared.put("lease/a", "1")
+    shared.etcdctl("put", "lease/b", "1", f"--lease={lease}")
+    shared.etcdctl("put", "lease/c", "1", f"--lease={lease}")
+    for node in shared.nodes:
+        told = shared.etcdctl("lease", "timetolive", lease, "--keys", nodes=[node]).stdout
+        match = re.fullmatch(r"lease \w+ granted with TTL\(60s\), remaining\((\d+)s\), "
+                             r"attached keys\(\[lease/b lease/c\]\)\n", told)
+        assert match and 50 <= int(match.group(1)) <= 60, told
+        assert lease in shared.etcdctl("lease", "list", nodes=[node]).stdout
+        told = shared.etcdctl("lease", "keep-alive", "--once", lease, nodes=[node]).stdout
+        assert told == f"lease {lease} keepalived with TTL(60)\n"
+    assert shared.etcdctl("lease", "revoke", lease).stdout == f"lease {lease} revoked\n"
+    assert shared.etcdctl("get", "lease/", "--prefix", "--keys-only").stdout.split() == ["lease/a"]
+    assert "already expired" in shared.etcdctl("lease", "timetolive", lease).stdout
+    failed = shared.etcdctl("lease", "revoke", lease, check=False)
+    assert "requested lease not found" in failed.stderr
+    failed = shared.etcdctl("put", "lease/b", "1", f"--lease={lease}", check=False)
+    assert "requested lease not found" in failed.stderr
+    shared.etcdctl("del", "lease/a")
+
+
+def test_etcdctl_lock_and_elect(shared):
+    """Each waits for the one before it, and takes over when that is gone."""
+    assert shared.etcdctl("lock", "lock/a", "echo", "held").stdout == "held\n"
+    holder = subprocess.Popen(shared.etcdctl_command("lock", "lock/a"), stdout=subprocess.PIPE,
+                              text=True)
+    assert holder.stdout.readline().startswith("lock/a/")
+    waiter = subprocess.Popen(shared.etcdctl_command("lock", "lock/a", "echo", "mine"),
+                              stdout=subprocess.PIPE, text=True)
+    wait_for(lambda: len(shared.etcdctl("get", "lock/a", "--prefix", "--keys-only").stdout.split())
+             == 2, "the second to queue")
+    assert waiter.poll() is None
+    holder.kill()  # its lease ends by itself
+    holder.wait()
+    assert waiter.communicate(timeout=60)[0] == "mine\n"
+    leader = subprocess.Popen(shared.etcdctl_command("elect", "election", "first"),
+                              stdout=subprocess.PIPE, text=True)
+    assert leader.stdout.readline().startswith("election/")
+    assert leader.stdout.readline() == "first\n"
+    leader.send_signal(signal.SIGINT)
+    leader.wait(timeout=30)
+
+
+def test_python_etcd3(shared):
+    client = etcd3.client(host="127.0.0.1", port=shared.nodes[1].client_port,
+                          ca_cert=shared.pki.path("ca.crt"), cert_cert=shared.pki.path("app.crt"),
+                          cert_key=shared.pki.path("app.key"), timeout=10)
+    lease = client.lease(30)
+    client.put("py/lease", "1", lease=lease)
+    assert lease.granted_ttl == 30 and 20 <= lease.remaining_ttl <= 30
+    assert lease.keys == [b"py/lease"]
+    assert [answer.TTL for answer in lease.refresh()] == [30]
+    lease.revoke()
+    assert client.get("py/lease")[0] is None
+    client.close()
+
+
+# ---- They end ----
+
+def test_a_lease_ends_with_its_keys(shared):
+    leases = [grant(node, 2) for node in shared.nodes]
+    granted_at = time.monotonic()
+    for lease in leases:
+        put(shared.nodes[0], f"ends/{lease}/1", lease)
+        put(shared.nodes[0], f"ends/{lease}/2", lease)
+    revision = shared.revision()
+    wait_for(lambda: shared.etcdctl("get", "ends/", "--prefix").stdout == "", "all leases to end")
+    assert time.monotonic() - granted_at >= 2
+    assert shared.revision() == revision + len(leases)  # one for each lease
+    for lease in leases:
+        assert time_to_live(shared.nodes[0], lease).TTL == -1
+
+
+def test_renewed_leases_live(shared):
+    node = shared.followers()[0]
+    lease = grant(node, 2)
+    put(node, "lives", lease)
+    with Renewals([node], lease, 2) as renewals:
+        time.sleep(5)  # more than twice its TTL
+        assert shared.get("lives") == "1"
+        assert renewals.answers > 5 and renewals.gone_at is None
+    wait_for(lambda: shared.get("lives") is None or shared.get("lives") == "", "the lease to end")
+    assert time.monotonic() >= renewals.alive_until
+
+
+def lives_through(cluster, key, renewals, seconds):
+    """Never without its key while a client was told that it lives."""
+    until = time.monotonic() + seconds
+    while time.monotonic() < until:
+        began_at = time.monotonic()
+        try:
+            value = cluster.get(key, timeout=10)
+        except Exception:  # noqa: BLE001 - no leader for a moment
+            continue
+        assert value == "1" or began_at >= renewals.alive_until, "the lease ended early"
+        assert renewals.gone_at is None
+
+
+def test_leases_live_through_changes_of_the_leader(cluster):
+    """One is renewed and outlives two leaders that are killed, and a third that is paused. One is not
+    renewed, and ends all the same."""
+    cluster.wait_ready()
+    lease = grant(cluster.nodes[0], 10)  # also on a slow machine, a client finds another node in time
+    idle = grant(cluster.nodes[0], 4)
+    put(cluster.nodes[0], "held", lease)
+    put(cluster.nodes[0], "idle", idle)
+    with Renewals(cluster.nodes, lease, 10) as renewals:
+        for _ in range(2):
+            leader = cluster.wait_leader()
+            leader.kill()
+            lives_through(cluster, "held", renewals, 5)
+            leader.start()
+            cluster.wait_ready()
+        wait_for(lambda: not cluster.get("idle"), "the lease that nobody renews to end")
+        leader = cluster.wait_leader()
+        leader.process.send_signal(signal.SIGSTOP)
+        try:
+            lives_through(cluster, "held", renewals, 6)
+        finally:
+            leader.process.send_signal(signal.SIGCONT)
+        lives_through(cluster, "held", renewals, 5)
+        assert renewals.answers > 10
+    wait_for(lambda: not cluster.get("held"), "the lease to end once nobody renews it")
+    assert time.monotonic() >= renewals.alive_until
+
+
+def test_leases_survive_a_restart_of_all(cluster):
+    cluster.wait_ready()
+    lease = grant(cluster.nodes[0], 1000)
+    for i in range(100):  # more than a memtable has
+        put(cluster.nodes[0], f"kept/{i:03}", lease)
+    for node in cluster.nodes:
+        node.kill()
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_ready()
+    for node in cluster.nodes:
+        told = time_to_live(node, lease, keys=True)
+        assert told.grantedTTL == 1000 and 990 <= told.TTL <= 1000
+        assert sorted(told.keys) == [f"kept/{i:03}".encode() for i in range(100)]
+    cluster.etcdctl("lease", "revoke", f"{lease:x}")
+    assert cluster.get("kept/000") in (None, "")
+
+
+def test_leases_wait_for_all_members(one_node):
+    """They exist from feature level 5 on, and then there is no way back."""
+    node = one_node.nodes[0]
+    set_level(node, 4)
+    one_node.start()
+    one_node.wait_ready()
+    refused = one_node.etcdctl("lease", "grant", "60", check=False)
+    assert "a version that does not know them" in refused.stderr
+    assert node.stop() == 0
+    set_level(node, 5)
+    node.start()
+    one_node.wait_ready()
+    wait_for(lambda: one_node.etcdctl("lease", "grant", "60", check=False).returncode == 0,
+             "the node to know its level")
+    assert node.stop() == 0
+    set_level(node, 4)
+    result = node.run_once()
+    assert result.returncode != 0
+    assert "cluster.feature_level is 4, but the cluster acts at 5" in result.stderr
+
+
+# ---- Many ----
+
+@pytest.fixture
+def roomy(tmp_path):
+    """As any cluster: the tables of the fixture "cluster" are tiny."""
+    cluster = Cluster(tmp_path, 3)
+    try:
+        cluster.start()
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def test_many_leases(roomy, record_property):
+    """Each with a key. They are renewed through a follower, and survive a change of the leader."""
+    cluster = roomy
+    count = 100000 if os.environ.get("STRONGROOM_SOAK") else 5000
+    cluster.wait_ready()
+    follower = cluster.followers()[0]
+    with follower.channel() as channel:
+        leases = rpc_pb2_grpc.LeaseStub(channel)
+        puts = rpc_pb2_grpc.KVStub(channel)
+
+        def in_flight(calls):
+            waiting = collections.deque()
+            for call in calls:
+                waiting.append(call)
+                if len(waiting) > 1000:
+                    waiting.popleft().result()
+            for call in waiting:
+                call.result()
+
+        began_at = time.monotonic()
+        in_flight(leases.LeaseGrant.future(rpc_pb2.LeaseGrantRequest(TTL=600, ID=i), timeout=60)
+                  for i in range(1, count + 1))
+        granted_s = time.monotonic() - began_at
+        in_flight(puts.Put.future(rpc_pb2.PutRequest(key=b"many/%d" % i, lease=i), timeout=60)
+                  for i in range(1, count + 1))
+        began_at = time.monotonic()
+        answers = leases.LeaseKeepAlive(
+            rpc_pb2.LeaseKeepAliveRequest(ID=i) for i in range(1, count + 1))
+        assert [answer.TTL for answer in answers] == [600] * count
+        renewed_s = time.monotonic() - began_at
+    cluster.wait_leader().kill()
+    cluster.wait_leader()
+    assert time_to_live(follower, count, keys=True).keys == [b"many/%d" % count]
+    began_at = time.monotonic()
+    with follower.channel() as channel:
+        stub = rpc_pb2_grpc.LeaseStub(channel)
+        in_flight(stub.LeaseRevoke.future(rpc_pb2.LeaseRevokeRequest(ID=i), timeout=60)
+                  for i in range(1, count + 1))
+    revoked_s = time.monotonic() - began_at
+    assert cluster.etcdctl("get", "many/", "--prefix", "--keys-only", "--limit=1").stdout == ""
+    record_property("figures", f"{count / granted_s:.0f} grants/s, {count / renewed_s:.0f} "
+                               f"renewals/s, {count / revoked_s:.0f} revokes/s")

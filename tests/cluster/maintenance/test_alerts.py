@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""deploy/alerts.yaml, as Prometheus understands it: one cluster that is well silences no other."""
+
+import json
+import pathlib
+import re
+import shutil
+
+import pytest
+
+from harness.alerts import ALERTS, RULES, promtool
+from harness.cluster import ROOT
+
+pytestmark = pytest.mark.skipif(shutil.which("promtool") is None,
+                                reason="no promtool: deploy/dependencies --all-tests installs it")
+
+
+def test_the_rules_can_be_read():
+    promtool("check", "rules", ROOT / "deploy" / "alerts.yaml")
+
+
+def test_a_cluster_that_is_well_silences_no_other():
+    promtool("test", "rules", pathlib.Path(__file__).with_name("alerts.yaml"))
+
+
+# Alert: after so many minutes, metric, values that raise it, values that do not, other series.
+CASES = {
+    "NoLeader": (2, "has_leader", "0", "1", {}),
+    "ClusterUnreachable": (90, "up", "1 0", "1", {"node_info": "1 stale _"}),
+    "MemberDown": (3, "member_up", "0", "1 1 0", {}),
+    "MemberNotScraped": (6, "up", "0", "1", {"member_up": "1"}),
+    "MemberBehind": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
+    "LeaderChanges": (10, "leader_changes_total", "0+2", "0 5", {}),
+    "AuditLacking": (7, "audit_policy_lacking", "1", "1 0", {}),
+    "AuditSwitchedOff": (5, "audit_enabled", "1 0", "0", {}),
+    "ReplicasDiffer": (3, "replica_unclear_total", "0 1", "1", {}),
+    "FailedLogins": (3, "logins_failed_total", "0 30", "0+1", {}),
+    "SnapshotOverdue": (7, 'offsite_age_seconds,kind="snapshot"', "37000", "18000", {}),
+    "SnapshotNever": (32, 'offsite_last_success_timestamp_seconds,kind="snapshot"', "0", "1", {}),
+    "OffsiteLag": (7, "offsite_lag_seconds", "301", "20", {}),
+    "OffsiteFailures": (9, "offsite_failures_total", "0+1", "0 2", {}),
+    "OffsiteRefused": (3, 'offsite_failures_total,reason="full"', "0 1", "1", {}),
+    "SnapshotBad": (2, "offsite_last_drill_good", "0", "1", {}),
+    "SnapshotsMissing": (2, "offsite_missing_snapshots", "1", "0", {}),
+    "ChangesMissing": (3, 'offsite_missed_total,kind="changes"', "0 1", "1", {}),
+    "DrillFailures": (9, "offsite_drill_failures_total", "0+1", "0 1", {}),
+    "RestoreUnproven": (32, "offsite_last_proven_restore_timestamp_seconds", "-90000", "0", {}),
+    "SnapshotsUnproven": (32, "offsite_unproven_snapshots", "11", "10", {}),
+    "DrillSlow": (2, "offsite_drill_duration_seconds", "3601", "600", {}),
+    "BootstrapPending": (6, "bootstrap_pending", "1", "1 0", {}),
+    "RestartCheckFailed": (11, "restart_check_failed", "1", "1 0", {}),
+    "ClockJumped": (1, "clock_jumped", "1", "0", {}),
+    "LogUnread": (3, "log_lines_dropped_total", "0 1", "1", {}),
+    "LogContradicted": (3, "log_contradictions_total", "0 1", "1", {}),
+    "RollbackDetected": (3, "set_backs_total", "0 1", "1", {"process_start_time_seconds": "-9000"}),
+    "RollbackCheckTimedOut": (3, "rollback_check_timeouts_total", "1", "0", {"process_start_time_seconds": "0"}),
+    "RollbackCheckConflict": (3, "rollback_check_conflicts_total", "0 1", "0", {}),
+    "DiskDoesNotAnswer": (1, "log_disk_waits_seconds", "11", "2", {}),
+    "ErasureBurst": (5, "erasure_requests_total", "0 11", "0 1 2 3", {}),
+    "ManySubjectsHidden": (1, "hidden_subjects", "101", "100", {}),
+    "ErasureOpen": (1500, "erasures_pending", "1", "1 1 0", {}),
+    "ErasureBlocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
+    "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
+    "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
+    # The time is 60 s. The first and the last have a lifetime of a day, the second of a year.
+    "CertificateEnds": (1, "certificate_expiration_timestamp_seconds", "21000", "22000", {"certificate_lifetime_seconds": "86400"}),
+    "CertificateEndsNow": (1, "certificate_expiration_timestamp_seconds", "604000", "606000",
+                           {"certificate_lifetime_seconds": "31536000"}),
+    "RevocationListEnds": (1, 'certificate_expiration_timestamp_seconds,certificate="crl"', "21000", "22000",
+                           {'certificate_lifetime_seconds,certificate="crl"': "86400"}),
+    "CertificateCheckFailed": (11, "certificate_check_failed", "1", "1 0", {}),
+    "Sealed": (1, "sealed", "1", "0", {}),
+    "ReloadRefused": (1, "reload_refused", "1", "0", {}),
+    "FloodOfConnections": (11, "client_handshakes_failed_total", "0+6000", "0+60", {}),
+    "SlowSyncs": (6, 'log_fsync_duration_seconds_bucket,le="0.1"', "0+90", "0+100",
+                  {f'log_fsync_duration_seconds_bucket,le="{le}"': "0+100" for le in ("1", "+Inf")}),
+    "DiskFull": (2, "has_space", "0", "1", {}),
+    "DiskFilling": (16, "disk_free_bytes", "14", "16", {"disk_size_bytes": "100"}),
+    "DatabaseFilling": (6, "db_in_use_bytes", "81", "79", {"db_limit_bytes": "100"}),
+    "DatabaseFullSoon": (70, "db_in_use_bytes", "0+3", "0+2", {"db_limit_bytes": "10000"}),
+    "CompactionDenied": (3, "compactions_denied_total", "0 1", "1", {}),
+    "AuditBudget": (6, "audit_bytes", "81", "79", {"audit_budget_bytes": "100"}),
+    "DescriptorsShort": (6, "process_open_fds", "91", "89", {"process_max_fds": "100"}),
+}
+
+
+def series_of(cluster, metrics):
+    for metric, values in {"node_info": "1", "has_leader": "1", "is_leader": "1", **metrics}.items():
+        name, _, labels = metric.partition(",")
+        if name == "node_info":
+            labels = f'cluster="records", cluster_id="{cluster}", member="n1"'
+        elif name.startswith("member_"):
+            labels = 'member="n1"'
+        name = name if name == "up" or name.startswith("process_") else f"strongroom_{name}"
+        yield {"series": f'{name}{{job="s", instance="{cluster}", {labels}}}', "values": f"{values}x100"}
+
+
+def test_each_alert_fires_for_the_cluster_that_is_ill_and_not_for_the_other(tmp_path):
+    tests = {"1m": [], "1h": []}  # days pass in longer steps
+    for alert in ALERTS:
+        minutes, metric, ill, well, others = CASES[alert]
+        step = "1m" if minutes < 100 else "1h"
+        tests[step].append({
+            "interval": step,
+            "input_series": [*series_of("ill", {**others, metric: ill}), *series_of("well", {**others, metric: well})],
+            "promql_expr_test": [{
+                "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="Strongroom{alert}"}})',
+                "eval_time": f"{minutes}m", "exp_samples": [{"labels": '{cluster_id="ill"}', "value": 1}]}]})
+    for step, some in tests.items():
+        (tmp_path / step).write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": step, "tests": some}))
+        promtool("test", "rules", tmp_path / step)
+
+
+def test_each_alert_has_its_runbook():
+    runbooks = "docs/operations/alerts.md"
+    assert re.findall(r"## Strongroom(\w+)", (ROOT / runbooks).read_text()) == ALERTS
+    assert re.findall(r'runbook_url: "(.*)"', RULES.read_text()) == [
+        f"{runbooks}#strongroom{alert.lower()}" for alert in ALERTS]

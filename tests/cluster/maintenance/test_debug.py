@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The archive for a bug report: what it has, and what it must never have."""
+
+import json
+import pathlib
+import re
+import signal
+import tarfile
+
+import pytest
+
+from harness.cluster import Pki, free_port, to_yaml, wait_for
+from harness.command import told
+
+CAP_SYS_PTRACE = 19
+MAY_TRACE = int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").read_text())[1],
+                16) >> CAP_SYS_PTRACE & 1
+
+
+def collect(node, name, *options):
+    """The parts by name, and the names of those that are missing."""
+    lines = told(node.cluster, "debug", "--config", node.config_path, "--log", node.log_path,
+                 "--out", node.dir / name, *options)
+    with tarfile.open(lines[-1]["file"]) as archive:
+        parts = {one.name.partition("/")[2]: archive.extractfile(one).read().decode() for one in archive}
+    for text in parts.values():
+        assert not re.findall(f".*(?:planted|{b'planted'.hex()}|cGxhbnRl|PRIVATE KEY).*", text)
+    missing = {line["part"] for line in lines[:-1]}
+    assert missing == {line.split(":")[0] for line in parts.get("missing.txt", "").splitlines()}
+    assert str(node.data_dir) in parts["config.yaml"] and "login refused" in parts["log.txt"]
+    return parts, missing
+
+
+def start_with_secrets(cluster, log_format, has_tls):
+    node = cluster.nodes[0]
+    cluster.strongroom("keygen", "--recovery", "--out", node.dir / "recovery.pub")
+    credentials = node.dir / "credentials"
+    credentials.write_text("[default]\naws_access_key_id = plantedid\naws_secret_access_key = plantedkey\n")
+    credentials.chmod(0o600)
+    s3 = {"endpoint": f"https://127.0.0.1:{free_port()}", "attempts": 1}
+    node.offsite = {"recovery_keys": [node.dir / "recovery.pub"], "spread_ms": 0, "targets": [
+        {"name": "a", "url": "s3://bucket/a", **s3, "credentials_file": credentials,
+         "proxy": f"http://127.0.0.1:{free_port()}"},
+        {"name": "b", "url": "s3://bucket/b", **s3, "credentials_command": "/bin/ls /planted"}]}
+    config = {**node.config(), "log": {"level": "debug", "format": log_format}}
+    if has_tls:
+        config["admin"]["tls"] = {**config["client"]["tls"], "ca": Pki(node.dir / "monitoring").path("ca.crt")}
+    node.config_path.write_text(to_yaml(config) + "\n# planted\n")
+    node.environment = {"AWS_SECRET_ACCESS_KEY": "planted"}
+    node.log_path.write_text("planted by another program\n")
+    cluster.start()
+    cluster.pki.client("planted")
+    cluster.caller = "planted"
+    cluster.etcdctl("defrag")
+    cluster.caller = "app"
+    cluster.put("planted-key", "planted-value")
+    wait_for(lambda: all(re.search(f'target(=|":"){name}.*reason', node.log()) for name in "ab"),
+             "both targets to fail")
+    for words in ("user add root:planted", "user add planted:planted", "user grant-role root root", "auth enable"):
+        cluster.etcdctl(*words.split())
+    cluster.etcdctl("--user", "planted:planted-wrong", "get", "planted-key", check=False)
+    wait_for(lambda: re.search("login refused.*planted", node.log()), "the name in the log")
+    return node
+
+
+@pytest.mark.parametrize("log_format, has_tls", [("logfmt", False), ("json", True)])
+def test_a_node_that_runs_hangs_and_has_crashed(one_node, log_format, has_tls):
+    node = start_with_secrets(one_node, log_format, has_tls)
+    parts, missing = collect(node, "runs")
+    assert missing <= {"stacks.txt"}  # a thread may end meanwhile
+    assert json.loads(parts["status.json"])["version"] in parts["version.txt"]
+    assert "strongroom_node_info" in parts["metrics.txt"]
+    assert parts["stacks.txt"].count("\nthread ") > 5
+    assert not MAY_TRACE or "  uv_run " in parts["stacks.txt"]
+
+    if not has_tls:
+        node.process.send_signal(signal.SIGSTOP)
+        parts, missing = collect(node, "hangs", "--timeout", "1")
+        assert missing - {"stacks.txt"} == {"status.json", "metrics.txt"}
+        assert not MAY_TRACE or "  main " in parts["stacks.txt"]
+        node.process.send_signal(signal.SIGCONT)
+    one_node.etcdctl("--user", "root:planted", "put", "it", "goes on")
+
+    node.process.send_signal(signal.SIGSEGV)
+    node.wait_exit()
+    parts, missing = collect(node, "crashed")
+    assert missing == {"status.json", "metrics.txt", "stacks.txt"}

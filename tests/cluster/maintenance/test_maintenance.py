@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What etcd's operators do, with etcdctl; and history that goes by itself."""
+
+import json
+
+import grpc
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import Cluster, wait_for
+
+
+def test_members_have_the_hash_of_an_etcd(shared):
+    """As all have the same history, all say the same, and the two of etcdctl's commands agree."""
+    for i in range(50):
+        assert shared.etcdctl("put", f"hash/{i % 7}", str(i)).returncode == 0
+    shared.etcdctl("del", "hash/3")
+
+    def hashes():
+        """Of all members at one revision."""
+        result = shared.etcdctl("endpoint", "hashkv", "--write-out", "json")
+        found = [item["HashKV"] for item in json.loads(result.stdout)]
+        same = len({item["header"]["revision"] for item in found}) == 1
+        return same and [item["hash"] for item in found]
+
+    found = wait_for(hashes, "all members at one revision")
+    assert len(found) == 3 and len(set(found)) == 1 and found[0] != 0
+
+
+def test_there_is_nothing_to_defragment(shared):
+    result = shared.etcdctl("defrag")
+    assert result.returncode == 0, result.stderr
+    assert result.stdout.count("Finished defragmenting etcd member") == 3
+    assert "nothing to defragment" in shared.nodes[0].log()
+
+
+def test_history_goes_by_itself(tmp_path):
+    cluster = Cluster(tmp_path, 3, storage={"keep_history_ms": 1000})
+    try:
+        cluster.start()
+        with cluster.nodes[0].channel() as channel:
+            kv = rpc_pb2_grpc.KVStub(channel)
+            old = kv.Put(rpc_pb2.PutRequest(key=b"k", value=b"old"), timeout=30).header.revision
+            kv.Put(rpc_pb2.PutRequest(key=b"k", value=b"new"), timeout=30)
+
+            def is_gone():
+                try:
+                    kv.Range(rpc_pb2.RangeRequest(key=b"k", revision=old), timeout=30)
+                    return False
+                except grpc.RpcError as error:
+                    assert error.details() == (
+                        "etcdserver: mvcc: required revision has been compacted")
+                    return True
+
+            wait_for(is_gone, "the old revision to be compacted")
+            assert kv.Range(rpc_pb2.RangeRequest(key=b"k"), timeout=30).kvs[0].value == b"new"
+    finally:
+        cluster.close()

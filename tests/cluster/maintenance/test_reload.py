@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A new configuration while the node serves: each kind of setting has its effect, or none has."""
+
+import shutil
+import signal
+import time
+
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.admin import admin
+from harness.audit import cluster as audited
+from harness.auth.tls import can_call
+from harness.backup.local import offsite
+from harness.cluster import wait_for
+from harness.command import Command, next_line, told
+from harness.encryption.ca_change import change_ca
+from harness.runbook import Runbook
+from harness.settings import SOAK, configure, reload, soak_only
+from harness.workload import Workload
+
+
+@pytest.fixture
+def node(one_node):
+    one_node.start()
+    yield one_node.nodes[0]
+    assert one_node.nodes[0].stop() == 0
+
+
+def test_settings_take_effect(node):
+    cluster = node.cluster
+    node.kek_path.unlink()
+    assert "nothing has changed" in Runbook(cluster, "reload", node).run()
+    node.zone = "moved"
+    result = reload(node, {"log.format": "json", "client.loops": 1, "cluster.administrators": ["app"]})
+    assert result["changed"] == ["cluster.members.zone", "cluster.administrators", "log.format"]
+    assert result["needs_restart"] == ["client.loops"]
+    assert "cluster.administrators" in cluster.strongroom("reload", client="n1", check=False).stdout
+    assert told(cluster, "reload")[0]["needs_restart"] == ["client.loops"]
+    wait_for(lambda: '"msg":"reloaded"' in node.log(), "a line in JSON")
+    wait_for(lambda: cluster.members()["members"]["n1"]["zone"] == "moved", "the new zone")
+    assert 'zone="moved"' in admin(node, "/metrics")[1]
+
+    with node.channel() as channel:
+        rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=20)
+        reload(node, {"client.connections_max": 1, "log.level": "error"})
+        assert not can_call(node)
+        configure(node, {})
+        node.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: 'changed="client.connections_max log.level"' in node.log(), "the reload")
+        assert can_call(node) and "connections refused" not in node.log()
+
+
+def test_the_audit_begins_and_tells_of_reloads(node):
+    cluster = node.cluster
+    reload(node, {"audit.enabled": True})
+    audited.wait_on(cluster)
+    cluster.get("person/before")
+    reload(node, {"audit.enabled": True, "audit.reads": ["person/"]})
+    cluster.get("person/after")
+    assert [entry["keys"][0]["key"] for entry in audited.search(cluster, "--prefix", "person/")] == ["person/after"]
+    wait_for(lambda: any(entry["operation"] == "node.reload" and entry["detail"].endswith(": audit.reads")
+                         for entry in audited.search(cluster)), "the reload in the audit")
+
+
+def test_a_file_that_does_not_pass_changes_nothing(node):
+    for wrong, reason in [({"client.lops": 1}, "client.lops"),
+                          ({"peer.tls.crl": "/none"}, "/none"),
+                          ({"kek_file": "/none"}, "/none"),
+                          ({"cluster.name": "other"}, "data_dir"),
+                          ({"data_dir": node.dir}, "data_dir"),
+                          (offsite(node, "a", recovery_keys=["/none"]), "recovery_keys"),
+                          (offsite(node, "a", regions_allowed=["near"]), "region")]:
+        result = reload(node, {"cluster.administrators": ["nobody"], **wrong}, check=False)
+        assert not result["reloaded"] and reason in result["error"]
+    assert "strongroom_reload_refused 1" in admin(node, "/metrics")[1]
+    assert reload(node, {})["changed"] == []
+    assert "strongroom_reload_refused 0" in admin(node, "/metrics")[1]
+
+
+def test_targets_schedules_and_recovery_keys(node):
+    cluster = node.cluster
+
+    def shipped(name):
+        return len(list((node.dir / name).glob("*/snapshots/*.srm")))
+
+    assert reload(node, offsite(node, "a"))["changed"] == ["offsite"]
+    wait_for(lambda: shipped("a"), "a first backup")
+    assert reload(node, offsite(node, "b"))["changed"] == ["offsite.targets"]
+    wait_for(lambda: shipped("b"), "a backup at the new target")
+    (node.dir / "recovery").unlink()
+    assert reload(node, offsite(node, "b"))["changed"] == ["offsite.recovery_keys"]
+    wait_for(lambda: shipped("b") > 1, "a backup for the new key")
+    reload(node, offsite(node, "b", times=["03:17"]))
+    assert "03:17" in cluster.strongroom("snapshot", "status").stdout
+    assert 'target="b"' in admin(node, "/metrics")[1]
+    reload(node, {})
+    assert 'target="b"' not in admin(node, "/metrics")[1]
+
+
+@soak_only
+def test_reloads_under_load(node):
+    """Most telling with a daemon that is built with ThreadSanitizer."""
+    with Workload(node.cluster, call_timeout_s=60) as workload:
+        for i in range(1, 50):
+            node.zone = f"zone-{i}"
+            configure(node, {**offsite(node, "ab"[i % 2]), "cluster.administrators": [f"x{i}", "app"],
+                             "cluster.preferred_zones": [node.zone], "login.attempts_max": i,
+                             "client.request_timeout_ms": 50000 + i, "client.connections_max": 100 + i,
+                             "storage.keep_history_revisions": 1000 + i, "image.bytes_per_second": i << 20,
+                             "storage.scrub_bytes_per_second": i << 20, "log.level": ("info", "warn")[i % 2]})
+            node.process.send_signal(signal.SIGHUP)
+            assert admin(node, "/metrics")[0] == admin(node, "/status")[0] == 200
+            node.cluster.strongroom("reload")
+            workload.wait_writes(20)
+    assert not workload.last_errors
+    workload.check_end(node)
+
+
+def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_property):
+    old = shutil.copytree(cluster.pki.dir, cluster.dir / "old")
+    clients = 32 if SOAK else 1
+
+    def reconnect():
+        channels = [node.channel() for node in cluster.nodes]
+        workload.channels += channels
+        workload.stubs = [rpc_pb2_grpc.KVStub(channel) for channel in channels]
+        workload.wait_writes(20)
+
+    def count(text):
+        return sum(node.log().count(text) for node in cluster.nodes)
+
+    with Workload(cluster, clients, clients, call_timeout_s=60) as workload, \
+            Command(cluster).start("watch", "mark", "--revision", "1") as watch:
+        cluster.put("mark", "before")
+        assert "before" in next_line(watch)
+        for _ in range(5 if SOAK else 1):
+            cluster.wait_caught_up()
+            before = count("link renewed")
+            change_ca(cluster, reconnect)
+            wait_for(lambda: count("link renewed") >= before + 6, "all links to move")
+            time.sleep(5 if SOAK else 0)  # one that still has an old certificate would be cut
+            workload.wait_writes(20)
+        cluster.put("mark", "after")
+        assert "after" in next_line(watch)
+    assert not workload.last_errors
+    assert not count("its certificate is no longer trusted")
+    workload.check_end(cluster.nodes[0])
+    assert cluster.strongroom("status", "--cert", old / "app.crt", "--key", old / "app.key", check=False).returncode == 1
+    record_property("figures", f"{workload.writes} writes, {workload.reads} reads, none failed")

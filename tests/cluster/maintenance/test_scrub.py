@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A start leaves most of the data unread, and the scrub checks it (decision 0050)."""
+
+import json
+import signal
+import time
+
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.admin import metric, page
+from harness.cluster import Cluster, wait_for
+
+EXIT_CORRUPT = 4
+COMPLETED = "scrub_completed_timestamp_seconds"
+A_DAY_MS = 86400000
+
+
+@pytest.fixture
+def node(tmp_path):
+    """Stopped, with 2 MB that no start reads."""
+    cluster = Cluster(tmp_path, 1, storage={
+        "start_check_bytes": 1, "memtable_entries": 16, "unindexed_entries": 16})
+    try:
+        cluster.start()
+        with cluster.wait_leader().channel() as channel:
+            stub = rpc_pb2_grpc.KVStub(channel)
+            for i in range(300):
+                value = b"v" * (100000 if i < 20 else 1)
+                stub.Put(rpc_pb2.PutRequest(key=b"k/%d" % i, value=value), timeout=20)
+        assert cluster.nodes[0].stop() == 0
+        yield cluster.nodes[0]
+    finally:
+        cluster.close()
+
+
+def start(node, **storage):
+    node.cluster.storage.update(storage)
+    node.write_config()
+    node.start()
+
+
+def serve(node, **storage):
+    ups = node.log().count('msg="up"')
+    start(node, **storage)
+    wait_for(lambda: node.log().count('msg="up"') > ups, "the node to be up")
+
+
+def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
+    (node.data_dir / "state" / "scrub").unlink()  # as after an upgrade: it never had a pass
+    rate = 256 << 10
+    began = time.monotonic()
+    serve(node, scrub_interval_ms=100, scrub_bytes_per_second=rate)
+    wait_for(lambda: 5 <= metric(node, "scrub_progress_percent") < 100, "a part of a pass")
+    assert metric(node, "scrub_read_bytes_total") < rate * (time.monotonic() - began + 1)
+    assert node.stop() == 0
+
+    serve(node, scrub_interval_ms=A_DAY_MS, scrub_bytes_per_second=64 << 10)
+    assert 5 <= metric(node, "scrub_progress_percent") < 100
+    assert "none yet; one runs" in node.cluster.strongroom("status").stdout
+    node.kill()
+
+    serve(node, scrub_bytes_per_second=1 << 30)
+    wait_for(lambda: metric(node, COMPLETED) > 0, "the end of the pass")
+    expected = {"percent": 100, "completed_ms": metric(node, COMPLETED) * 1000}
+    node.kill()
+
+    serve(node)
+    assert json.loads(page(node, "status"))["scrub"] == expected
+    assert json.loads(node.cluster.strongroom("status", "--json").stdout)["scrub"] == expected
+
+
+def test_damage_that_nobody_reads_ends_the_node_for_good(node):
+    path = node.data_dir / "state" / "data.mdb"
+    mark = node.data_dir / "state" / "suspect"
+
+    def flip():  # in one of the large values
+        with open(path, "r+b") as file:
+            file.seek((1 << 20) + 3000)
+            byte = file.read(1)[0]
+            file.seek(-1, 1)
+            file.write(bytes([byte ^ 1]))
+    flip()
+    start(node, scrub_interval_ms=100)
+    assert node.wait_exit() == EXIT_CORRUPT
+    assert 'msg="stopped serving" reason="scrub of' in node.log()
+    refused = node.run_once()
+    assert refused.returncode == EXIT_CORRUPT and "cannot start" in refused.stderr
+
+    flip()
+    serve(node)
+    assert not mark.exists()
+    node.process.send_signal(signal.SIGBUS)  # as a page that cannot be read does
+    node.wait_exit()
+    assert mark.exists()

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A node with 256 MiB of memory delays or rejects what does not fit, and stays within its limit."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import Cluster
+from harness.process import peak_mib
+
+MIB = 1 << 20
+VALUE = bytes(MIB)
+
+
+@pytest.fixture
+def node(tmp_path):
+    cluster = Cluster(tmp_path, 1, client={"request_timeout_ms": 60000})
+    try:
+        cluster.top_level["memory_limit_bytes"] = 256 * MIB
+        cluster.nodes[0].write_config()
+        cluster.start()
+        yield cluster.nodes[0]
+    finally:
+        cluster.close()
+
+
+def test_large_lists_wait_or_are_rejected(node):
+    def count(end):
+        with node.channel() as channel:
+            request = rpc_pb2.RangeRequest(key=b"k", range_end=end)
+            return len(rpc_pb2_grpc.KVStub(channel).Range(request, timeout=120).kvs)
+
+    with node.channel() as channel, ThreadPoolExecutor(12) as pool:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        for put in [kv.Put.future(rpc_pb2.PutRequest(key=b"k%02d" % i, value=VALUE), timeout=120)
+                    for i in range(66)]:
+            put.result()
+        assert list(pool.map(count, [b"k30"] * 12)) == [30] * 12
+    assert peak_mib(node) < 200
+    with pytest.raises(grpc.RpcError) as failure:
+        count(b"l")
+    assert failure.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
+    assert "a quarter of the node's memory" in failure.value.details()
+
+
+def test_one_watch_too_many_fails_and_other_calls_work(node):
+    with node.channel() as channel:
+        watch = channel.unary_stream("/etcdserverpb.Watch/Watch", rpc_pb2.WatchRequest.SerializeToString)
+        request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"k"))
+        calls = []
+        with pytest.raises(grpc.RpcError) as failure:
+            while len(calls) < 2000:  # large headers fill the budget with few calls
+                calls.append(watch(request, metadata=[("padding", "x" * 15000)], timeout=120))
+                next(calls[-1])
+        assert failure.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
+        assert "too many open calls" in failure.value.details()
+        assert len(calls) > 1000
+        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=60).count == 0
+
+
+@pytest.mark.parametrize("in_txn, count", [(False, 200), (True, 120)])
+def test_a_delete_takes_effect_without_a_response_that_does_not_fit(node, in_txn, count):
+    delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l", prev_kv=True)
+    halves = [rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=key, range_end=end, prev_kv=True))
+              for key, end in [(b"k", b"k060"), (b"k060", b"l")]]
+    with node.channel() as channel:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        for i in range(count):
+            kv.Put(rpc_pb2.PutRequest(key=b"k%03d" % i, value=VALUE), timeout=120)
+        call = kv.Txn.future(rpc_pb2.TxnRequest(success=halves), timeout=120) if in_txn else \
+            kv.DeleteRange.future(delete, timeout=120)
+        failure = call.exception()
+        assert peak_mib(node) < 200
+        assert failure is not None and "took effect" in failure.details()
+        assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=60).count == 0
+
+
+def test_a_write_that_members_could_not_apply_is_rejected(node):
+    def puts(first):
+        return rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"k%06d" % i))
+                                           for i in range(first, first + 100)])
+
+    delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l")
+    with node.channel() as channel:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        for call in [kv.Txn.future(puts(first), timeout=120) for first in range(0, 110000, 100)]:
+            call.result()
+        by_value = rpc_pb2.RangeRequest(key=b"k", range_end=b"l", limit=1, sort_target=rpc_pb2.RangeRequest.VALUE)
+        sort = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_range=by_value), puts(0).success[0]])
+        in_txn = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_delete_range=delete)])
+        for method, request in [(kv.DeleteRange, delete), (kv.Txn, in_txn), (kv.Txn, sort)]:
+            with pytest.raises(grpc.RpcError, match="(?s)RESOURCE_EXHAUSTED.*use smaller ranges"):
+                method(request, timeout=120)
+        part = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"k100000")
+        assert kv.DeleteRange(part, timeout=120).deleted == 100000
+        assert kv.DeleteRange(delete, timeout=120).deleted == 10000  # deleted keys do not count
+    assert peak_mib(node) < 200

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clusters with an audit log, and clients that know which entries they are owed."""
+
+import collections
+import concurrent.futures
+import itertools
+import os
+import random
+import signal
+import threading
+import time
+
+import grpc
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import wait_for
+from harness.command import told
+
+READS = "person/"  # reads of these keys are audited
+
+
+def configure(nodes, **section):
+    for node in nodes:
+        node.audit = {"enabled": True, "reads": [READS], **section}
+        node.write_config()
+
+
+def status(cluster, **options):
+    return told(cluster, "audit", "status", **options)[0]
+
+
+def wait_on(cluster):
+    return wait_for(lambda: status(cluster)["log"], "the audit to begin")
+
+
+def search(cluster, *words, **options):
+    return told(cluster, "audit", "search", *words, **options)
+
+
+def verify(cluster, *words):
+    return told(cluster, "audit", "verify", *words)[0]["copies"]
+
+
+class Chaos:
+    """Writes and reads, each of a key of its own, while nodes are killed and frozen."""
+
+    def __init__(self, cluster, rounds):
+        self.written = {}  # key: revision
+        self.read = set()
+        self.stopping = threading.Event()
+        channels = [node.channel() for node in cluster.nodes]
+        self.stubs = [rpc_pb2_grpc.KVStub(channel) for channel in channels]
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            clients = [pool.submit(self.client, number) for number in range(4)]
+            try:
+                for number in range(rounds):
+                    self.hurt(cluster, number)
+            finally:
+                self.stopping.set()
+            for client in clients:
+                client.result()
+        for channel in channels:
+            channel.close()
+
+    def call(self, method, request, **options):
+        while not self.stopping.is_set():
+            time.sleep(0.01)
+            try:
+                return getattr(random.choice(self.stubs), method)(request, timeout=1, **options)
+            except grpc.RpcError:
+                pass
+        return None
+
+    def client(self, number):
+        for turn in itertools.takewhile(lambda _: not self.stopping.is_set(), itertools.count()):
+            key = f"person/{number}/{turn}"
+            metadata = [("strongroom-request-id", os.urandom(16).hex())]
+            for _ in range(1 + turn % 2):  # as if the answer was lost
+                if answer := self.call("Put", rpc_pb2.PutRequest(key=key.encode()), metadata=metadata):
+                    self.written[key] = answer.header.revision
+            if self.call("Range", rpc_pb2.RangeRequest(key=key.encode(), serializable=turn % 3 == 0)):
+                self.read.add(key)
+
+    def wait_more(self):
+        goal = len(self.read) + 10
+        wait_for(lambda: len(self.read) >= goal, "calls to succeed")
+
+    def hurt(self, cluster, number):
+        self.wait_more()
+        leader = cluster.wait_leader()
+        if number % 4 == 3:
+            leader.process.send_signal(signal.SIGSTOP)
+            self.wait_more()
+            leader.process.send_signal(signal.SIGCONT)
+        else:
+            victims = ([leader], cluster.nodes, cluster.followers()[:1])[number % 4]
+            for node in victims:
+                node.kill()
+            if len(victims) == 1:
+                self.wait_more()
+            for node in victims:
+                node.start()
+        cluster.wait_ready()
+
+    def check(self, cluster, node):
+        revisions = collections.defaultdict(list)
+        for entry in search(cluster, "--prefix", "person/", nodes=[node]):
+            revisions[entry["operation"], entry["keys"][0].get("key")].append(entry["revision"])
+        assert all(revisions["put", key] == [revision] for key, revision in self.written.items())
+        assert all(revisions["range", key] for key in self.read)
+        return f"{len(self.written)} writes, {len(self.read)} reads"

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster with every feature that the compliance report covers."""
+
+import os
+import time
+
+import pytest
+
+from harness.audit import cluster as audited
+from harness.backup.restore import Shipped
+from harness.cluster import wait_for
+from harness.command import told
+from harness.erasure import cluster as erasing
+from harness.settings import reload
+
+RECORD = "person/1/<script>'$(x)"
+VALUE = "a diagnosis that nobody may see"
+
+
+def add_users(cluster):
+    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
+                 "user grant-role app root", "user add ann", "role add carer", "user grant-role ann carer",
+                 "role grant-permission carer read person/1/ --prefix",
+                 "role grant-permission carer write a --end c", "auth enable"):
+        cluster.strongroom(*line.split(), env={"STRONGROOM_NEW_PASSWORD": "right"} if line.endswith("ann") else {})
+
+
+def as_ann(cluster, *words, password="right"):
+    return cluster.strongroom(*words, "--user", "ann", check=False, env={"STRONGROOM_PASSWORD": password})
+
+
+def change_master_key(node):
+    new = os.urandom(32).hex() + "\n"
+    node.kek_path.write_text(new + node.kek_path.read_text())
+    node.cluster.strongroom("key", "rewrap", node.name)
+    node.kek_path.write_text(new)
+
+
+@pytest.fixture(scope="module")
+def there(tmp_path_factory):
+    made = Shipped(tmp_path_factory.mktemp("evidence"))
+    cluster = made.cluster
+    cluster.election_timeout_ms = 1000
+    cluster.storage["log_segment_bytes"] = 1 << 20
+    made.began = time.time()
+    try:
+        audited.configure(cluster.nodes)
+        erasing.start_with_subjects(cluster)
+        audited.wait_on(cluster)
+        add_users(cluster)
+        made.written = erasing.put(cluster.nodes[0], RECORD.encode(), VALUE.encode())
+        for key in (b"person/2/a", b"ward/unheard-of"):
+            erasing.put(cluster.nodes[0], key, VALUE.encode())
+        made.middle = time.time()
+        assert VALUE in as_ann(cluster, "get", RECORD).stdout
+        assert as_ann(cluster, "get", RECORD, password="wrong").returncode != 0
+        change_master_key(cluster.nodes[0])
+        cluster.strongroom("key", "rotate", "archive")
+        erasing.erase(cluster, "person/2/")
+        cluster.pki.client("lost")
+        cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
+        reload(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
+        made.wait_shipped()
+        wait_for(lambda: any(one["proven"] for one in told(cluster, "snapshot", "list")[0]), "a restore test")
+        yield made
+    finally:
+        cluster.close()

@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every RPC with a sample request and the callers that may use it."""
+
+import grpc
+from etcd3 import etcdrpc
+
+from harness.cluster import PATIENCE_S
+
+ALL = {"no token", "expired", "inactive", "locked out", "no role", "reader", "writer", "root"}
+USERS = {"no role", "reader", "writer", "root"}
+READERS = {"reader", "writer", "root"}
+WRITERS = {"writer", "root"}
+ROOT = {"root"}
+
+
+def field(number, value):
+    """A number or a text, as protobuf has it."""
+    if isinstance(value, int):
+        assert 0 <= value < 128
+        return bytes([number << 3, value])
+    value = value if isinstance(value, bytes) else value.encode()
+    assert len(value) < 128
+    return bytes([number << 3 | 2, len(value)]) + value
+
+
+KEY = field(1, "care/a")
+PUT = etcdrpc.RequestOp(request_put=etcdrpc.PutRequest(key=b"care/a", value=b"1"))
+GET = etcdrpc.RequestOp(request_range=etcdrpc.RangeRequest(key=b"care/a"))
+
+
+def txn(success=(), failure=()):
+    return etcdrpc.TxnRequest(success=success, failure=failure).SerializeToString()
+
+
+NESTED = etcdrpc.RequestOp(request_txn=etcdrpc.TxnRequest(failure=[PUT]))
+# (method, request, who may). Who may call a method gets an answer, or an error that is about the request:
+# these ask for what is harmless, or not there.
+METHODS = [
+    ("etcdserverpb.KV/Range", KEY, READERS),
+    ("etcdserverpb.KV/Range", field(1, "care/") + field(2, "care0"), READERS),
+    ("etcdserverpb.KV/Range", field(1, "care/") + field(2, "care1"), ROOT),
+    ("etcdserverpb.KV/Range", field(1, "care/") + field(2, b"\0"), ROOT),
+    ("etcdserverpb.KV/Range", KEY + field(7, 1), READERS),
+    ("etcdserverpb.KV/RangeStream", KEY, READERS),
+    ("etcdserverpb.KV/RangeStream", field(1, "care/") + field(2, "care1"), ROOT),
+    ("etcdserverpb.KV/Put", KEY, WRITERS),
+    ("etcdserverpb.KV/Put", field(1, "other"), ROOT),
+    ("etcdserverpb.KV/DeleteRange", field(1, "care/") + field(2, "care0"), WRITERS),
+    ("etcdserverpb.KV/Txn", txn([GET]), READERS),
+    ("etcdserverpb.KV/Txn", txn([GET], [PUT]), WRITERS),
+    ("etcdserverpb.KV/Txn", txn([NESTED]), WRITERS),
+    ("etcdserverpb.KV/Txn", txn(), USERS),
+    ("etcdserverpb.KV/Compact", b"", ROOT),
+    ("etcdserverpb.Watch/Watch", field(1, field(1, "care/a")), READERS),
+    ("etcdserverpb.Watch/Watch", field(1, field(1, "care/") + field(2, "care1")), ROOT),
+    ("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9), USERS),
+    ("etcdserverpb.Lease/LeaseKeepAlive", field(1, 9), ALL),
+    ("etcdserverpb.Lease/LeaseTimeToLive", field(1, 9), USERS),
+    ("etcdserverpb.Lease/LeaseLeases", b"", ROOT),
+    ("etcdserverpb.KV/Put", KEY + field(3, 9), WRITERS),
+    ("etcdserverpb.Lease/LeaseTimeToLive", field(1, 9) + field(2, 1), READERS),
+    ("v3lockpb.Lock/Lock", field(1, "care/lock") + field(2, 9), WRITERS),
+    ("v3lockpb.Lock/Unlock", field(1, "care/lock"), WRITERS),
+    ("v3electionpb.Election/Campaign", field(1, "care/vote") + field(2, 9), WRITERS),
+    ("v3electionpb.Election/Leader", field(1, "care/vote"), READERS),
+    ("v3electionpb.Election/Observe", field(1, "care/vote"), READERS),
+    ("v3electionpb.Election/Proclaim", field(1, field(1, "care/vote") + field(2, "care/vote/1")),
+     WRITERS),
+    ("v3electionpb.Election/Resign", field(1, field(1, "care/vote") + field(2, "care/vote/1")),
+     WRITERS),
+    ("etcdserverpb.Lease/LeaseRevoke", field(1, 9), WRITERS),
+    ("etcdserverpb.Maintenance/Hash", b"", ROOT),
+    ("etcdserverpb.Maintenance/HashKV", b"", ROOT),
+    ("etcdserverpb.Maintenance/Defragment", b"", ROOT),
+    ("etcdserverpb.Maintenance/Downgrade", b"", ROOT),
+    ("etcdserverpb.Cluster/MemberList", b"", ALL),
+    ("etcdserverpb.Cluster/MemberAdd", b"", ROOT),
+    ("etcdserverpb.Cluster/MemberRemove", field(1, 1), ROOT),
+    ("etcdserverpb.Cluster/MemberUpdate", field(1, 1) + field(2, "https://a:1"), ROOT),
+    ("etcdserverpb.Cluster/MemberPromote", field(1, 1), ROOT),
+    ("etcdserverpb.Maintenance/Status", b"", USERS),
+    ("etcdserverpb.Maintenance/Alarm", b"", USERS),
+    ("etcdserverpb.Maintenance/Alarm", field(1, 2) + field(2, 1) + field(3, 1), ROOT),
+    ("etcdserverpb.Maintenance/MoveLeader", field(1, 1), ROOT),
+    ("etcdserverpb.Maintenance/Snapshot", b"", ROOT),
+    ("etcdserverpb.Auth/AuthEnable", b"", ROOT),
+    ("etcdserverpb.Auth/AuthStatus", b"", ALL - {"expired", "inactive"}),
+    ("etcdserverpb.Auth/UserAdd", field(1, "reader") + field(2, "x"), ROOT),
+    ("etcdserverpb.Auth/UserGet", field(1, "root"), ROOT),
+    ("etcdserverpb.Auth/UserGet", field(1, "reader"), {"reader", "root"}),
+    ("etcdserverpb.Auth/UserList", b"", ROOT),
+    ("etcdserverpb.Auth/UserDelete", field(1, "nobody"), ROOT),
+    ("etcdserverpb.Auth/UserChangePassword", field(1, "nobody") + field(2, "x"), ROOT),
+    ("etcdserverpb.Auth/UserGrantRole", field(1, "nobody") + field(2, "root"), ROOT),
+    ("etcdserverpb.Auth/UserRevokeRole", field(1, "nobody") + field(2, "root"), ROOT),
+    ("etcdserverpb.Auth/RoleAdd", field(1, "reader"), ROOT),
+    ("etcdserverpb.Auth/RoleGet", field(1, "reader"), {"reader", "root"}),
+    ("etcdserverpb.Auth/RoleList", b"", ROOT),
+    ("etcdserverpb.Auth/RoleDelete", field(1, "nobody"), ROOT),
+    ("etcdserverpb.Auth/RoleGrantPermission", field(1, "nobody") + field(2, field(2, "a")), ROOT),
+    ("etcdserverpb.Auth/RoleRevokePermission", field(1, "nobody") + field(2, "a"), ROOT),
+    ("etcdserverpb.Auth/Authenticate", field(1, "writer") + field(2, "writer"), ALL),
+    ("strongroom.v1.Audit/Status", b"", ROOT),
+    ("strongroom.v1.Audit/Read", b"", ROOT),
+    ("strongroom.v1.Audit/ApplyPolicy", b"", ROOT),
+    ("strongroom.v1.Node/TlsStatus", b"", ROOT),
+    ("strongroom.v1.Node/Reload", b"", ROOT),
+    ("strongroom.v1.Node/Seal", b"", ALL),  # users do not count, and this certificate is refused
+    ("strongroom.v1.Cluster/MemberStatus", b"", USERS),
+    ("strongroom.v1.Cluster/MemberAdd", b"", ROOT),
+    ("strongroom.v1.Cluster/MemberRemove", field(1, 1), ROOT),
+    ("strongroom.v1.Cluster/MemberUpdate", field(1, 1), ROOT),
+    ("strongroom.v1.Cluster/MemberPromote", field(1, 1), ROOT),
+    ("strongroom.v1.Cluster/Drain", field(1, 1), ROOT),
+    ("strongroom.v1.Encryption/List", b"", ROOT),
+    ("strongroom.v1.Encryption/Rotate", field(1, "none"), ROOT),
+    ("strongroom.v1.Encryption/Rewrap", b"", ROOT),
+    ("strongroom.v1.Cluster/BackupStatus", b"", USERS),
+    ("strongroom.v1.Cluster/BackupCreate", b"", ROOT),
+    ("strongroom.v1.Cluster/BackupRemoveTarget", field(1, "none"), ROOT),
+    ("strongroom.v1.Cluster/UserUnlock", field(1, "nobody"), ROOT),
+    ("strongroom.v1.Erasure/Erase", field(1, "none"), ROOT),
+    ("strongroom.v1.Erasure/Cancel", field(1, "none"), ROOT),
+    ("strongroom.v1.Erasure/Confirm", field(1, "none"), ROOT),
+    ("strongroom.v1.Erasure/Status", b"", ROOT),
+    ("grpc.health.v1.Health/Check", b"", ALL),
+    ("grpc.health.v1.Health/Watch", b"", ALL),
+    ("etcdserverpb.Auth/AuthDisable", b"", ROOT),  # the last one: it ends all tokens
+]
+
+
+class Client:
+    """Calls with a certificate, and perhaps with a token."""
+
+    def __init__(self, node, token=None, **certificate):
+        self.channel = node.cluster.channel(node.client_port, **certificate)
+        self.metadata = [("token", token)] if token else []
+
+    def call(self, method, request):
+        """The first answer, or the error. A watch has its errors in the answer."""
+        call = self.channel.unary_stream(f"/{method}", None, None)(
+            request, metadata=self.metadata, timeout=PATIENCE_S)
+        try:
+            return next(call, b"")
+        except grpc.RpcError as error:
+            return error
+        finally:
+            call.cancel()
+
+    def login(self, name, password=None):
+        answer = self.call("etcdserverpb.Auth/Authenticate",
+                           field(1, name) + field(2, password or name))
+        assert isinstance(answer, bytes), answer
+        return etcdrpc.AuthenticateResponse.FromString(answer).token

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks whether a node accepts a client certificate."""
+
+import socket
+from contextlib import suppress
+
+import grpc
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import PATIENCE_S
+
+
+def can_call(node):
+    """On a new connection."""
+    with node.channel() as channel:
+        try:
+            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k", serializable=True),
+                                               timeout=2)
+            return True
+        except grpc.RpcError:
+            return False
+
+
+def connect(context, port, session=None):
+    """A connection on which a request was answered, or None."""
+    with suppress(OSError):
+        tls = context.wrap_socket(socket.create_connection(("127.0.0.1", port), PATIENCE_S),
+                                  server_hostname="127.0.0.1", session=session)
+        if is_served(tls):
+            return tls
+    return None
+
+
+def is_served(tls):
+    answer = b""
+    with suppress(OSError):
+        tls.sendall(b"GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
+        while not answer.partition(b"\r\n\r\n")[2] and (piece := tls.recv(4096)):
+            answer += piece
+    return answer.startswith(b"HTTP/1.1 200")

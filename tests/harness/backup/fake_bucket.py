@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A scripted S3 server."""
+
+import contextlib
+import http.server
+import inspect
+import threading
+import urllib.parse
+
+
+class Bucket:
+    """Keeps objects, with the right answers; @refuses: (method, query) -> status or None."""
+
+    def __init__(self, refuses=lambda method, query: None):
+        self.objects, self.refuses, self.seen = {}, refuses, []
+
+    def answer(self, method, path, query, body):
+        self.seen.append((method, query))
+        status = self.refuses(method, query)
+        if status is not None:
+            return status, {}, b"<Error><Code>AccessDenied</Code></Error>"
+        if method == "PUT":
+            self.objects.setdefault(path, body) if query else self.objects.update({path: body})
+            return 200, {"ETag": '"1"'}, b""
+        if path not in self.objects and path != "/bucket":
+            return 404, {}, b""
+        if method == "DELETE":
+            del self.objects[path]
+            return 204, {}, b""
+        return 200, {"ETag": '"1"'}, self.objects.get(path, b"")
+
+
+@contextlib.contextmanager
+def serving(answer):
+    class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def handle_one(self):
+            parts = urllib.parse.urlsplit(self.path)
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            more = [self.headers] if len(inspect.signature(answer).parameters) == 5 else []
+            status, headers, content = answer(self.command, parts.path, parts.query, body, *more)
+            self.send_response_only(status)
+            self.send_header("Date", headers.pop("Date", self.date_time_string()))
+            for name, value in headers.items():
+                self.send_header(name, value)
+            whole = isinstance(content, bytes)
+            self.send_header(*(("Content-Length", str(len(content))) if whole
+                               else ("Connection", "close")))
+            self.end_headers()
+            with contextlib.suppress(OSError):  # who is kept waiting may go
+                for piece in [content] if whole else content:
+                    if self.command != "HEAD":
+                        self.wfile.write(piece)
+
+        do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = handle_one
+
+        def log_message(self, *_):
+            pass
+
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server.daemon_threads = True
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    try:
+        yield f"http://127.0.0.1:{server.server_port}"
+    finally:
+        server.shutdown()
+        server.server_close()

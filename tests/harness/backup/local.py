@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clusters that back up to a local directory."""
+
+import json
+import subprocess
+import urllib.request
+
+import pytest
+
+from harness.cluster import STRONGROOM, Cluster, wait_for
+
+DAY_MS = 86400000
+
+
+class Shipping:
+    """A cluster of three that ships to a directory."""
+
+    def __init__(self, path, **section):
+        self.target = path / "target"
+        self.target.mkdir()
+        self.cluster = Cluster(path, 3)
+        public = path / "recovery.pub"
+        subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", public], check=True,
+                       capture_output=True)
+        self.section = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500,
+                        "claim_timeout_ms": 2000, **section,
+                        "targets": [{"name": "far", "url": f"file://{self.target}",
+                                     "region": "elsewhere", **section.get("target", {})}]}
+        self.section.pop("target", None)
+        self.configure()
+
+    def configure(self):
+        for node in self.cluster.nodes:
+            node.offsite = self.section
+            node.write_config()
+
+    @property
+    def nodes(self):  # for the logs of a failed test
+        return self.cluster.nodes
+
+    def command(self, *words, **options):
+        return json.loads(self.cluster.strongroom("snapshot", *words, "--json", **options).stdout)
+
+    def running(self):
+        return [node for node in self.cluster.nodes if node.process is not None]
+
+    def list(self):
+        return self.command("list", nodes=self.running())
+
+    def status(self, node=None):
+        status = self.command("status", nodes=[node] if node else self.running())
+        return status["targets"][0]
+
+    def objects(self, kind):
+        """Names of the archives of a kind that have a manifest, and of all that have none."""
+        names = {path.name for path in self.target.glob(f"*/{kind}/*")}
+        whole = {name[:-4] for name in names if name.endswith(".srm")}
+        archives = {name[:-4] for name in names if name.endswith(".sra")}
+        assert whole <= archives
+        return sorted(whole), sorted(archives - whole)
+
+    def wait_snapshots(self, count):
+        return wait_for(lambda: len(found := self.list()) >= count and found,
+                        f"{count} snapshots", timeout=120)
+
+    def member(self, node):
+        return self.cluster.members(nodes=self.running())["members"][node.name]["id"]
+
+    def page(self, node, path):
+        url = f"http://127.0.0.1:{node.admin_port}/{path}"
+        with urllib.request.urlopen(url, timeout=20) as answer:
+            return answer.read().decode()
+
+
+@pytest.fixture
+def shipping(tmp_path):
+    made = []
+
+    def make(**section):
+        made.append(Shipping(tmp_path, **section))
+        return made[-1]
+
+    yield make
+    for each in made:
+        each.cluster.close()
+
+
+def offsite(node, *names, **more):
+    key = node.dir / "recovery"
+    if not key.exists():
+        node.cluster.strongroom("keygen", "--recovery", "--out", key)
+    for name in names:
+        (node.dir / name).mkdir(exist_ok=True)
+    return {"offsite": {"recovery_keys": [key], "spread_ms": 0, "claim_timeout_ms": 2000, **more, "targets": [
+        {"name": name, "url": f"file://{node.dir / name}", "region": "far"} for name in names]}}

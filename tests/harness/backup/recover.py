@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Recovers a cluster from one surviving data directory."""
+
+import subprocess
+
+from harness.cluster import PATIENCE_S, STRONGROOM
+
+
+def add(cluster, node, *options, nodes):
+    cluster.strongroom("member", "add", node.name, "--zone", node.zone, "--peer-address",
+                       node.peer_address, "--client-url", node.endpoint, *options, nodes=nodes)
+
+
+def recover(cluster, node, survivors, *options):
+    named = [word for survivor in survivors
+             for word in ("--survivor", f"{survivor.data_dir}={survivor.kek_path}")]
+    return subprocess.run([STRONGROOM, "recover", "--config", node.config_path, *named, *options],
+                          capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+
+
+def move(node, name):
+    """The node gets a new data directory, in the same configuration."""
+    old = node.data_dir
+    node.data_dir = node.dir / name
+    node.write_config()
+    return old
+
+
+class Left:
+    """What is left of a member: its directory and its key."""
+
+    def __init__(self, node):
+        self.data_dir = node.data_dir
+        self.kek_path = node.kek_path

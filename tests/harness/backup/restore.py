@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster with backups to restore from."""
+
+import hashlib
+import json
+import os
+import re
+import shutil
+import subprocess
+
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import PATIENCE_S, STRONGROOM, Cluster, wait_for
+from harness.consistency import everything
+
+
+def listing(directory):
+    return {str(path.relative_to(directory)): hashlib.sha256(path.read_bytes()).hexdigest()
+            for path in sorted(directory.rglob("*")) if path.is_file()}
+
+
+class Shipped:
+    """What a cluster of three has shipped to a directory before its end."""
+
+    def __init__(self, path):
+        self.path = path
+        self.target = path / "target"
+        self.target.mkdir()
+        self.url = f"file://{self.target}"
+        self.key = path / "recovery.key"
+        self.cluster = Cluster(path, 3)
+        public = path / "recovery.pub"
+        made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", public], check=True,
+                              capture_output=True, text=True)
+        private = re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group()
+        self.key.touch(mode=0o600)
+        self.key.write_text(private + "\n")
+        section = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500,
+                   "claim_timeout_ms": 5000, "every_ms": 86400000,
+                   "targets": [{"name": "far", "url": self.url}]}
+        for node in self.cluster.nodes:
+            node.offsite = section
+            node.write_config()
+        self.node = None
+
+    @property
+    def nodes(self):  # for the logs of a failed test
+        return self.cluster.nodes
+
+    def revision(self):
+        return everything(self.cluster.wait_leader())[0]
+
+    def wait_shipped(self):
+        """All that was written so far is at the target."""
+        revision = self.revision()
+
+        def reached():
+            text = self.cluster.strongroom("snapshot", "status", "--json").stdout
+            target = json.loads(text)["targets"][0]
+            return max(target[kind].get("revision", 0)
+                       for kind in ("snapshots", "changes")) >= revision
+        wait_for(reached, f"revision {revision} to be shipped", timeout=120)
+        return revision
+
+    def end(self):
+        for node in self.cluster.nodes:
+            node.kill()
+        for node in self.cluster.nodes:
+            shutil.rmtree(node.data_dir)
+
+    def words(self, *options, key=None):
+        node = self.cluster.nodes[0]
+        return [str(word) for word in
+                (STRONGROOM, "restore", "--from", self.url, "--recovery-key", key or self.key,
+                 "--config", node.config_path, *options)]
+
+    def restore(self, *options, **others):
+        return subprocess.run(self.words(*options, **others), capture_output=True, text=True,
+                              timeout=PATIENCE_S, check=False)
+
+    def start(self, offsite=None):
+        """Start the first node, alone, on what was restored."""
+        node = self.cluster.nodes[0]
+        node.offsite = offsite
+        node.write_config()
+        self.cluster.nodes = [node]
+        node.start()
+        self.cluster.wait_ready()
+        return node
+
+
+def write(cluster, first, count):
+    with cluster.wait_leader().channel() as channel:
+        stub = rpc_pb2_grpc.KVStub(channel)
+        for i in range(first, first + count):
+            stub.Put(rpc_pb2.PutRequest(key=f"k/{i}".encode(), value=os.urandom(300)), timeout=20)
+        stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=f"k/{first}".encode()), timeout=20)

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A node with many keys, and requests that look at all of them."""
+
+import contextlib
+
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.cluster import Cluster, to_yaml
+
+KEYS = 100000
+EVERYTHING = {"key": b"k", "range_end": b"l"}
+
+
+def put_op(key):
+    return rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=key, value=b"v"))
+
+
+def count_op():
+    return rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(**EVERYTHING, count_only=True))
+
+
+def first_op(target):
+    """The first of all by target."""
+    return rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(
+        **EVERYTHING, limit=1, sort_order=rpc_pb2.RangeRequest.ASCEND, sort_target=target))
+
+
+def load(kv):
+    """KEYS keys from k000000 on, 128 a transaction."""
+    calls = []
+    for first in range(0, KEYS, 128):
+        ops = [put_op(b"k%06d" % i) for i in range(first, min(first + 128, KEYS))]
+        calls.append(kv.Txn.future(rpc_pb2.TxnRequest(success=ops), timeout=120))
+        if len(calls) == 16:
+            for call in calls:
+                call.result()
+            calls = []
+    for call in calls:
+        call.result()
+
+
+@contextlib.contextmanager
+def full_node(directory):
+    """One node that has KEYS keys, serves all clients in one loop, and gives consensus little time."""
+    cluster = Cluster(directory, 1)
+    node = cluster.nodes[0]
+    config = node.config()
+    config["client"].update(request_timeout_ms=2000, loops=1)
+    node.config_path.write_text(to_yaml(config) + "\n")
+    try:
+        cluster.start()
+        with node.channel() as channel:
+            load(rpc_pb2_grpc.KVStub(channel))
+        yield node
+    finally:
+        cluster.close()

@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares the state of the members, and makes it diverge."""
+
+import subprocess
+
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.admin import metric
+from harness.cluster import BUILD, wait_for
+from harness.workload import Workload
+
+
+def checks(cluster):
+    return sum(metric(node, "replica_checks_total") for node in cluster.nodes if node.process)
+
+
+def lose_entries(checked, node):
+    """In the middle of writes the log has entries that the database does not have yet. Two are
+    lost: of two in a row one is a write."""
+    term = str(node.status().raftTerm)
+    checked.wait_caught_up()
+    for number in range(10):
+        checked.put("k", str(number))
+    wait_for(lambda: metric(node, "durable_index") >= 10, "what every cluster begins with")
+    with Workload(checked) as workload:
+        workload.wait_writes(200)
+        node.kill()
+    for _ in range(2):
+        subprocess.run([BUILD / "tests" / "harness" / "programs" / "lose_entry", node.config_path, term],
+                       check=True, capture_output=True)
+
+
+def everything(node):
+    """All that a node has, read locally."""
+    with node.channel() as channel:
+        response = rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=30)
+    return response.header.revision, [
+        (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version) for kv in response.kvs]
+
+
+def wait_equal(nodes):
+    """All nodes come to hold the same, revisions and versions included."""
+    def equal():
+        states = [everything(node) for node in nodes]
+        return all(state == states[0] for state in states)
+    wait_for(equal, "all nodes to hold the same")

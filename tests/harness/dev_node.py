@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs `strongroom dev`, and programs against it."""
+
+import contextlib
+import json
+import os
+import subprocess
+import threading
+
+from harness.cluster import PATIENCE_S, STRONGROOM
+
+
+def run(*command, code=0, env=None, **options):
+    """Expects this exit code. env: beside ours."""
+    done = subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False,
+                          env={**os.environ, **(env or {})}, **options)
+    assert done.returncode == code, f"{command}\n{done.stdout}{done.stderr}"
+    return done
+
+
+@contextlib.contextmanager
+def running(*command, env=None, limit_s=PATIENCE_S):
+    """A process in a group of its own. It is killed after limit_s, so that no read waits for ever."""
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True,
+                          env={**os.environ, **(env or {})}) as process:
+        limit = threading.Timer(limit_s, process.kill)
+        limit.start()
+        try:
+            yield process
+        finally:
+            limit.cancel()
+            process.kill()
+
+
+@contextlib.contextmanager
+def dev_node(directory, port=0, **options):
+    """The process, and what it has printed."""
+    with running(STRONGROOM, "dev", "--port", str(port), "-o", "json", env={"TMPDIR": directory},
+                 **options) as process:
+        yield process, json.loads(process.stdout.readline())

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replaces the CA of a running cluster, by the commands of its runbook."""
+
+import shutil
+import tempfile
+
+from harness.runbook import Runbook, blocks
+
+
+def change_ca(cluster, reconnect=lambda: None, clients=("app",)):
+    """All files of cluster.pki get new content. reconnect() is called when clients must read theirs
+    again; libstrongroom does that by itself."""
+    make, trust_both, reload, for_node, for_client, drop_old = blocks("change-ca")
+    new = tempfile.mkdtemp(prefix="ca-", dir=cluster.dir)
+    path = cluster.pki.path
+
+    def run(block, name="", address=""):
+        Runbook(cluster, "change-ca", None, NEW=new, CA=path("ca.crt"), NAME=name, ADDRESS=address,
+                CERTIFICATE=path(f"{name}.crt"), PRIVATE_KEY=path(f"{name}.key")).run_block(block)
+
+    for block in (make, trust_both, reload):
+        run(block)
+    reconnect()
+    for node in cluster.nodes:
+        run(for_node, node.name, node.address)
+    for name in clients:
+        run(for_client, name)
+    reconnect()
+    run(drop_old)
+    shutil.copy(f"{new}/ca.key", path("ca.key"))

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Changes the keys of a cluster, for tests and benchmarks."""
+
+import json
+
+from harness.cluster import PATIENCE_S, wait_for
+from harness.runbook import Runbook
+
+
+def keys(cluster, kind, *nodes):
+    """What `key list` tells of this kind; nothing of a node that does not answer."""
+    listed = cluster.strongroom("key", "list", *(node.name for node in nodes), "--json", check=False)
+    return [key for key in map(json.loads, listed.stdout.splitlines()) if key["kind"] == kind]
+
+
+def start(cluster):
+    """Start it, and wait until its nodes know the cluster's feature level."""
+    for node in cluster.nodes:
+        node.write_config()
+    cluster.start()
+    cluster.wait_caught_up()
+    for node in cluster.nodes:
+        wait_for(lambda node=node: cluster.members([node])["feature_level"] > 0, "the feature level")
+
+
+def change_master_key(node, between=None):
+    Runbook(node.cluster, "keys", node, NAME=node.name, KEK_FILE=node.kek_path,
+            CONFIG=node.config_path).run(between)
+
+
+def wait_destroyed(cluster):
+    assert "refused" not in cluster.strongroom("key", "wait", "--for", str(PATIENCE_S - 5)).stdout
+
+
+def change_data_keys(cluster):
+    cluster.strongroom("key", "rotate", "data")
+    wait_destroyed(cluster)

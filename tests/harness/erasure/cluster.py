@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the tests of erasure do with a cluster."""
+
+import itertools
+import json
+import shutil
+
+import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness import messages
+from harness.backup.restore import Shipped
+from harness.cluster import PATIENCE_S, wait_for
+
+PATTERN = "person/*/"
+
+
+def method(channel, path, request):
+    answer = getattr(messages, request.DESCRIPTOR.name.replace("Request", "Response"))
+    return channel.unary_unary(path, type(request).SerializeToString, answer.FromString)
+
+
+def call(channel, request, **options):
+    name = request.DESCRIPTOR.name.removesuffix("Request")
+    path = {"Erase": "/strongroom.v1.Erasure/Erase", "ErasureStatus": "/strongroom.v1.Erasure/Status",
+            "HashKV": "/etcdserverpb.Maintenance/HashKV"}.get(name, f"/etcdserverpb.KV/{name}")
+    return method(channel, path, request)(request, timeout=PATIENCE_S, **options)
+
+
+def ask(node, request, **options):
+    with node.channel() as channel:
+        return call(channel, request, **options)
+
+
+def put(node, key, value):
+    return ask(node, messages.PutRequest(key=key, value=value)).header.revision
+
+
+def records(node, **options):
+    answer = ask(node, messages.RangeRequest(key=b"\0", range_end=b"\0", **options))
+    assert answer.count == len(answer.kvs)
+    return {kv.key: kv.value for kv in answer.kvs}
+
+
+def refusal(node, request, **options):
+    with pytest.raises(grpc.RpcError) as refused:
+        ask(node, request, **options)
+    return refused.value.details()
+
+
+def status(node):
+    return ask(node, messages.ErasureStatusRequest())
+
+
+def wait_complete(node, number):
+    wait_for(lambda: status(node).record.completed >= number, f"erasure {number} to be complete")
+
+
+def erase(cluster, subject, *options, code=0):
+    done = cluster.strongroom("erase", subject, "--reason", "article 17", "--yes", "--json", *options,
+                              check=False)
+    assert done.returncode == code, done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
+def start_with_subjects(cluster):
+    for node in cluster.nodes:
+        node.subjects = [PATTERN]
+        node.write_config()
+    cluster.start()
+    wait_for(lambda: all(status(node).record.patterns for node in cluster.nodes), "the pattern")
+
+
+@pytest.fixture
+def there(tmp_path):
+    """Three nodes that will ship to a directory; not started."""
+    made = Shipped(tmp_path)
+    made.cluster.storage["log_segment_bytes"] = 1 << 20
+    made.cluster.election_timeout_ms = 1000
+    nodes = list(made.nodes)
+    yield made
+    made.cluster.nodes = list({*nodes, *made.nodes})
+    made.cluster.close()
+
+
+def restore_anew(there, *options):
+    node = there.nodes[0]
+    if node.process is not None:
+        node.kill()
+    shutil.rmtree(node.data_dir, ignore_errors=True)
+    return there.restore(*options)
+
+
+def history(node, count):
+    with node.channel() as channel:
+        create = {"key": b"\0", "range_end": b"\0", "start_revision": 1, "prev_kv": True}
+        stream = rpc_pb2_grpc.WatchStub(channel).Watch(
+            iter([rpc_pb2.WatchRequest(create_request=create)]), timeout=60)
+        return list(itertools.islice((event for one in stream for event in one.events), count))

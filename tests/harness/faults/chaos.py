@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs random faults against a cluster and checks the recorded history."""
+
+import os
+import random
+import time
+
+import pytest
+
+from harness.audit import cluster as audited
+from harness.cluster import ROOT, Cluster
+from harness.faults import inject as faults
+from harness.faults.network import Network, why_not
+from harness.linearizability.check import check
+from harness.linearizability.history import History
+
+SOAK = os.environ.get("STRONGROOM_SOAK")
+MINUTES = float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (60 if SOAK else 0.75))
+LONG_MINUTES = 5  # runs of so many have the faults that last for long
+ALL_FAULTS = [*faults.PROCESS_FAULTS, *faults.NETWORK_FAULTS, *faults.MEMORY_FAULTS,
+              faults.flood_connections, faults.jump_clocks, *faults.DISK_FAULTS,
+              faults.move_leader, faults.add_member, faults.leave_behind,
+              *(faults.LONG_FAULTS if MINUTES >= LONG_MINUTES else [])]
+NEED_DISKS = (*faults.DISK_FAULTS, faults.freeze_all_for_long)
+SMALL = {"memtable_entries": 2000, "unindexed_entries": 4000, "log_segment_bytes": 256 << 10,
+         "log_keep_bytes": 0, "start_check_bytes": 1, "scrub_interval_ms": 10000}
+no_network = why_not()
+needs_network = pytest.mark.skipif(no_network is not None,
+                                   reason=f"NO NETWORK NAMESPACES HERE: {no_network}")
+
+
+def seed_of_run():
+    seed = int(os.environ.get("STRONGROOM_SEED", random.randrange(1 << 32)))
+    print(f"STRONGROOM_SEED={seed}")
+    return seed
+
+
+class Place:
+    """A cluster on a network of its own, with clocks and disks that can be hurt."""
+
+    def __init__(self, directory, zones, audit):
+        self.network = Network(zones)
+        self.disks = None
+        try:
+            self.cluster = Cluster(directory, zones=zones, network=self.network, storage=SMALL)
+            if audit:
+                audited.configure(self.cluster.nodes)
+            faults.give_clocks(self.cluster)
+            self._give_disks()
+        except BaseException:
+            self.network.close()
+            raise
+
+    def _give_disks(self):
+        self.cluster.faults = list(ALL_FAULTS)
+        try:
+            self.disks = faults.SmallDisks(self.cluster, 2 << 30)
+        except RuntimeError as error:
+            print(f"NO SMALL DISKS HERE, none will be full or frozen: {error}")
+            self.cluster.faults = [f for f in ALL_FAULTS if f not in NEED_DISKS]
+
+    def close(self):
+        if self.disks is not None:
+            self.disks.thaw()
+        self.cluster.close()
+        if self.disks is not None:
+            self.disks.close()
+        self.network.close()
+
+
+@pytest.fixture
+def make_place(tmp_path):
+    places = []
+
+    def make(zones, audit=False):
+        places.append(Place(tmp_path, zones, audit))
+        make.nodes += places[-1].cluster.nodes
+        places[-1].cluster.start()
+        if audit:
+            audited.wait_on(places[-1].cluster)
+        return places[-1].cluster
+    make.nodes = []  # whose logs belong to a failure
+    yield make
+    for place in places:
+        place.close()
+
+
+def keep(name, ops):
+    path = ROOT / "build" / "histories" / f"{name}-{int(time.time())}.jsonl"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    History(ops).save(path)
+    return path
+
+
+def judge(name, ops, record_property):
+    """Fails when ops are not linearizable, and keeps them then."""
+    verdict = check(ops)
+    print(verdict.summary())
+    record_property("figures", verdict.summary())
+    if not verdict.good:
+        pytest.fail(f"{verdict.text()}\nall of it: {keep(name, ops)}")
+
+
+def shuffled_forever(chooser, items):
+    """Each as often as the others, in random order."""
+    while True:
+        items = list(items)
+        chooser.shuffle(items)
+        yield from items
+
+
+def one_fault(cluster, load, chooser, fault, begun):
+    """Harm, wait, cure, and wait until writes are answered again."""
+    hurt_ns = time.monotonic_ns()
+    what, cure = fault(cluster, chooser)
+    print(f"{time.monotonic() - begun:7.1f} s  {what}: ", end="", flush=True)
+    try:
+        time.sleep(faults.LASTS_S.get(fault) or chooser.uniform(0.5, 4))
+    finally:
+        cure()
+    load.wait_writes(1)
+    time.sleep(chooser.uniform(0, 1.5))
+    print(f"no write for {load.longest_gap_s(hurt_ns, time.monotonic_ns()):.2f} s", flush=True)
+    cluster.check_alive()

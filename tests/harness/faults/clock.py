@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Helpers for tests that shift the clocks of nodes."""
+
+import time
+
+from harness.admin import metric
+from harness.cluster import wait_for
+from harness.consistency import checks
+from harness.settings import reload
+
+DAY_S = 86400
+
+
+def wait_rounds(node):
+    """Waits for two rounds of the controller. Pruning and key rotation are checked at least as often."""
+    goal = checks(node.cluster) + 2
+    wait_for(lambda: checks(node.cluster) >= goal, "rounds of the controller")
+
+
+def confirm(node, shift_s):
+    reload(node, {"cluster.clock_confirmed_ms": int((time.time() + shift_s) * 1000)})
+    wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")

@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Faults of the node that a libstrongroom client uses."""
+
+import contextlib
+import os
+
+from harness.faults import inject as faults
+
+
+def kill(node):
+    node.kill()
+    return node.start
+
+
+def pause(node):
+    cure = faults.pause(node)
+    os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)  # its threads run on for a moment
+    return cure
+
+
+def part(node):
+    node.cluster.network.part(node.zone, set("abc") - {node.zone})
+    return node.cluster.network.heal
+
+
+@contextlib.contextmanager
+def hurt(node, fault):
+    cure = fault(node)
+    try:
+        yield
+    finally:
+        cure()
+        node.cluster.wait_ready()

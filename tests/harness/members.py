@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adds and restarts members, and waits for membership changes."""
+
+import json
+import re
+
+import pytest
+
+from harness.cluster import wait_for
+
+
+def set_level(node, level):
+    config = type(node).config(node)
+    config["cluster"]["feature_level"] = level
+    node.config = lambda: config
+    node.write_config()
+
+
+def epoch(cluster):
+    return json.loads(cluster.strongroom("status", "--json").stdout)["epoch"]
+
+
+def add_learner(cluster):
+    return cluster.etcdctl("member", "add", "n9", "--peer-urls=https://127.0.0.1:9", "--learner",
+                           check=False)
+
+
+def etcdctl_add(cluster, node, *options):
+    """Make its place, as a person with etcdctl does; returns its id."""
+    output = cluster.etcdctl("member", "add", node.name,
+                             f"--peer-urls=https://{node.peer_address}", *options).stdout
+    return re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1)
+
+
+def add(cluster, node, *options):
+    """Make its place by strongroom."""
+    return cluster.strongroom("member", "add", node.name, "--zone", node.zone, "--peer-address",
+                              node.peer_address, "--client-url", node.endpoint, *options)
+
+
+def wait_settled(cluster):
+    """Until there is a record, and all are known to have caught up."""
+    def settled():
+        status = cluster.members()
+        return (status["epoch"] > 0 and status["has_progress"] and
+                all(member["caught_up"] for member in status["members"].values()))
+    wait_for(settled, "a record, and everybody to be caught up")
+
+
+@pytest.fixture
+def settled(cluster):
+    wait_settled(cluster)
+    return cluster
+
+
+def restart(cluster, node):
+    assert node.stop() == 0, node.log()
+    node.start()
+    cluster.wait_ready()

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""etcd's messages as proto/ describes them, as classes: messages.RangeRequest and so on."""
+
+import pathlib
+import subprocess
+
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", "erasure"]
+
+
+def _load():
+    described = subprocess.run(
+        ["protoc-c", "--descriptor_set_out=/dev/stdout", "--include_imports", "-I", ROOT,
+         *(ROOT / "proto" / f"{name}.proto" for name in FILES)], check=True, capture_output=True)
+    pool = descriptor_pool.DescriptorPool()  # of our own: python3-etcd3 has the same names
+    factory = message_factory.MessageFactory(pool)
+    for file in descriptor_pb2.FileDescriptorSet.FromString(described.stdout).file:
+        pool.Add(file)
+        for message in file.message_type:
+            name = f"{file.package}.{message.name}"
+            globals()[message.name] = factory.GetPrototype(pool.FindMessageTypeByName(name))
+
+
+_load()
+
+
+def with_id(number):
+    return [("strongroom-request-id", f"{number:032x}")]

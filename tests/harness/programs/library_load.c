@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * library_load SEED PAUSE_MS FLAGS: 16 clients of libstrongroom count in four ways, until the input
+ * ends. They believe what the library tells them, and print it for test_library_chaos.py:
+ *
+ *   done KIND NUMBER TAG     this write has made NUMBER
+ *   unknown, resolved        of the outcome of a write
+ *   event CLIENT KEY VALUE   of the journal
+ *   cached CLIENT NUMBER     the counter in the end
+ *   wrong TEXT               what must not happen
+ */
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "tests/harness/programs/library_caller.h"
+
+#define CLIENTS     16
+#define WATCHERS    6 /* the first clients also have a watch and a cache */
+#define PATIENCE_MS 30000
+#define LOCK_TTL_S  2
+
+enum kind { TXN, COUNTER, JOURNAL, FENCED, KINDS };
+static const char *const keys[KINDS] = {"txn", "counter", "journal", "fenced"};
+
+struct worker {
+    struct caller caller;
+    pthread_t thread;
+    unsigned index;
+    unsigned seed;
+    int64_t sequence;
+    char value[32];
+    struct strongroom_txn *txn;
+    struct strongroom_stream *watch;
+    struct strongroom_cache *cache;
+    int64_t cached;
+    _Atomic int64_t events;
+};
+
+static const struct strongroom_options patient = {.timeout_ms = PATIENCE_MS};
+static unsigned pause_ms;
+static uint32_t write_flags;
+static atomic_bool stopping;
+static atomic_int writing = CLIENTS;
+static _Atomic int64_t made[KINDS];
+
+static unsigned draw(struct worker *worker, unsigned below)
+{
+    return (unsigned)rand_r(&worker->seed) % below;
+}
+
+/* Some end while the request is on its way, some during an election, some outlast it. */
+static struct strongroom_options some_deadline(struct worker *worker)
+{
+    static const unsigned limits_ms[] = {3, 30, 500, 5000};
+    return (struct strongroom_options){.timeout_ms = 1 + draw(worker, limits_ms[draw(worker, 4)])};
+}
+
+static void expect(struct caller *caller, bool good, const char *what)
+{
+    if (!good) {
+        printf("wrong %s: %s %s\n", what, strongroom_code_name(caller->code), caller->message);
+    }
+}
+
+/* Whether the last call has ended with OK or @also. Faults explain only two other codes. */
+static bool went_well(struct caller *caller, enum strongroom_code also, const char *what)
+{
+    bool well = caller->code == STRONGROOM_OK || caller->code == also;
+    expect(caller,
+           well || caller->code == STRONGROOM_TIMEOUT || caller->code == STRONGROOM_REJECTED, what);
+    return well;
+}
+
+static enum strongroom_code send_write(struct worker *worker, enum kind kind,
+                                       const struct strongroom_request_id *repeat)
+{
+    struct caller *caller = &worker->caller;
+    struct strongroom_bytes key = strongroom_text(keys[kind]);
+    struct strongroom_bytes value = strongroom_text(worker->value);
+    struct strongroom_options options = some_deadline(worker);
+    options.flags = kind == TXN ? write_flags : 0;
+    options.repeat = options.flags & STRONGROOM_REPEATABLE ? NULL : repeat;
+    switch (kind) {
+    case TXN:
+        return CALL(caller, options, strongroom_commit, caller->client, worker->txn);
+    case COUNTER:
+        return CALL(caller, options, strongroom_counter_add, caller->client, key, 1);
+    case JOURNAL:
+        return CALL(caller, options, strongroom_journal_append, caller->client, key, value);
+    default:
+        options.fence = &caller->lock;
+        return CALL(caller, options, strongroom_put, caller->client, key, value);
+    }
+}
+
+/* Write, and repeat it until its outcome is known. Whether that is OK. */
+static bool write_once(struct worker *worker, enum kind kind)
+{
+    static const struct strongroom_request_id none;
+    struct caller *caller = &worker->caller;
+    if (send_write(worker, kind, NULL) == STRONGROOM_OUTCOME_UNKNOWN) {
+        struct strongroom_request_id id = caller->request_id;
+        puts("unknown");
+        do {
+            if (write_flags == 0 && memcmp(&caller->request_id, &none, sizeof id) == 0) {
+                expect(caller, false, "no id to repeat");
+                return false;
+            }
+        } while (send_write(worker, kind, &id) == STRONGROOM_OUTCOME_UNKNOWN);
+        puts("resolved");
+    }
+    went_well(caller, kind == FENCED ? STRONGROOM_EXPIRED : STRONGROOM_OK, keys[kind]);
+    return caller->code == STRONGROOM_OK;
+}
+
+static void done(enum kind kind, int64_t number, int64_t tag)
+{
+    made[kind]++;
+    printf("done %s %" PRId64 " %" PRId64 "\n", keys[kind], number, tag);
+}
+
+/* One more than the key holds, also as worker->value. 0: it could not be read. */
+static int64_t read_next(struct worker *worker, enum kind kind)
+{
+    struct caller *caller = &worker->caller;
+    int64_t before = made[kind];
+    CALL(caller, some_deadline(worker), strongroom_get, caller->client,
+         strongroom_text(keys[kind]));
+    if (!went_well(caller, STRONGROOM_NOT_FOUND, "get")) {
+        return 0;
+    }
+    expect(caller, caller->number >= before, "a stale read");
+    snprintf(worker->value, sizeof worker->value, "%" PRId64, caller->number + 1);
+    return caller->number + 1;
+}
+
+static void count_by_txn(struct worker *worker)
+{
+    struct strongroom_bytes key = strongroom_text(keys[TXN]);
+    int64_t next = read_next(worker, TXN);
+    strongroom_txn_reset(worker->txn);
+    strongroom_txn_if(worker->txn, STRONGROOM_MOD_REVISION_OF, key, STRONGROOM_EQUAL,
+                      worker->caller.mod_revision);
+    strongroom_txn_put(worker->txn, key, strongroom_text(worker->value), NULL);
+    if (next > 0 && write_once(worker, TXN) && worker->caller.succeeded) {
+        done(TXN, next, 0);
+    }
+}
+
+/* Only the lock and its fence keep two from writing the same number. */
+static void count_under_lock(struct worker *worker)
+{
+    struct caller *caller = &worker->caller;
+    if (CALL(caller, some_deadline(worker), strongroom_acquire, caller->client,
+             strongroom_text("lock"), LOCK_TTL_S) != STRONGROOM_OK) {
+        went_well(caller, STRONGROOM_EXPIRED, "acquire");
+        return;
+    }
+    int64_t next = read_next(worker, FENCED);
+    if (next > 0 && write_once(worker, FENCED)) {
+        done(FENCED, next, caller->lock.token);
+    }
+    if (CALL(caller, patient, strongroom_release, caller->client, &caller->lock) == STRONGROOM_OK &&
+        draw(worker, 4) == 0) {
+        expect(caller, !write_once(worker, FENCED), "a write of a former holder");
+    }
+}
+
+static void count(struct worker *worker)
+{
+    /* All would wait for the lock most of the time: so only some take it. */
+    enum kind kind = draw(worker, worker->index % 4 == 0 ? KINDS : FENCED);
+    int64_t tag = ++worker->sequence * CLIENTS + worker->index;
+    snprintf(worker->value, sizeof worker->value, "%" PRId64, tag);
+    if (kind == TXN) {
+        count_by_txn(worker);
+    } else if (kind == FENCED) {
+        count_under_lock(worker);
+    } else if (write_once(worker, kind)) {
+        done(kind, worker->caller.number, tag);
+    }
+}
+
+static void on_events(void *arg, const struct strongroom_result *result);
+
+static void ask_for_events(struct worker *worker)
+{
+    struct strongroom_options options = {.timeout_ms = 200, .done = on_events, .arg = worker};
+    enum strongroom_code code = strongroom_next(worker->watch, &options, NULL);
+    sr_check(code == STRONGROOM_OK || code == STRONGROOM_CANCELLED);
+}
+
+static void on_events(void *arg, const struct strongroom_result *result)
+{
+    struct worker *worker = arg;
+    for (size_t i = 0; i < result->event_count; i++) {
+        const struct strongroom_record *record = &result->events[i].record;
+        printf("event %u %.*s %.*s\n", worker->index, (int)record->key.size, record->key.data,
+               (int)record->value.size, record->value.data);
+        worker->events++;
+    }
+    if (result->code == STRONGROOM_OK || result->code == STRONGROOM_TIMEOUT) {
+        ask_for_events(worker);
+    } else if (result->code != STRONGROOM_CANCELLED) {
+        printf("wrong watch: %s %s\n", strongroom_code_name(result->code), result->message);
+    }
+}
+
+static void begin_watching(struct worker *worker)
+{
+    struct caller *caller = &worker->caller;
+    struct strongroom_options all = {
+        .timeout_ms = PATIENCE_MS, .flags = STRONGROOM_PREFIX, .revision = 1};
+    sr_check(CALL(caller, all, strongroom_watch, caller->client, strongroom_text("journal/"),
+                  &worker->watch) == STRONGROOM_OK);
+    sr_check(CALL(caller, patient, strongroom_cache_open, caller->client,
+                  strongroom_text(keys[COUNTER]), &worker->cache) == STRONGROOM_OK);
+    ask_for_events(worker);
+}
+
+static void read_cache(struct worker *worker)
+{
+    struct caller *caller = &worker->caller;
+    CALL(caller, some_deadline(worker), strongroom_cache_get, worker->cache,
+         strongroom_text(keys[COUNTER]));
+    if (went_well(caller, STRONGROOM_NOT_FOUND, "cache")) {
+        expect(caller, caller->number >= worker->cached, "the cache went back");
+        worker->cached = caller->number;
+    }
+}
+
+static void catch_up(struct worker *worker)
+{
+    for (unsigned ms = 0; ms < PATIENCE_MS && (writing > 0 || worker->events < made[JOURNAL] ||
+                                               worker->cached < made[COUNTER]);
+         ms += 20) {
+        caller_pause(&worker->caller, 20);
+        read_cache(worker);
+    }
+    printf("cached %u %" PRId64 "\n", worker->index, worker->cached);
+}
+
+static void *work(void *arg)
+{
+    static const char *const zones[] = {"a", "b", "c", NULL};
+    struct worker *worker = arg;
+    bool watches = worker->index < WATCHERS;
+    caller_open(&worker->caller, worker->index % CALLER_STYLES, zones[worker->index % 4]);
+    worker->txn = strongroom_txn_new();
+    if (watches) {
+        begin_watching(worker);
+    }
+    while (!stopping) {
+        count(worker);
+        if (watches) {
+            read_cache(worker);
+        }
+        caller_pause(&worker->caller, draw(worker, 2 * pause_ms + 1));
+    }
+    writing--;
+    if (watches) {
+        catch_up(worker);
+    }
+    strongroom_close(worker->caller.client);
+    strongroom_stream_close(worker->watch);
+    strongroom_cache_close(worker->cache);
+    strongroom_txn_free(worker->txn);
+    return NULL;
+}
+
+int main(int argc, char **argv)
+{
+    struct worker workers[CLIENTS] = {0};
+    sr_check(argc == 4);
+    pause_ms = (unsigned)atoi(argv[2]);
+    write_flags = (uint32_t)atoi(argv[3]);
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        workers[i].index = i;
+        workers[i].seed = (unsigned)atoi(argv[1]) + i;
+        sr_check(pthread_create(&workers[i].thread, NULL, work, &workers[i]) == 0);
+    }
+    while (getchar() != EOF) {
+    }
+    stopping = true;
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        pthread_join(workers[i].thread, NULL);
+    }
+    return 0;
+}

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs deploy/quickstart on ports and in a directory of its own."""
+
+import contextlib
+import socket
+
+import pytest
+
+from harness.cluster import BUILD, ROOT
+from harness.dev_node import run
+
+QUICKSTART = ROOT / "deploy/quickstart"
+
+
+def is_free(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) != 0
+
+
+def reserve_ports(reservation):
+    """The first of 30 free ports, below those of free_port. The socket's name keeps other tests off them."""
+    for base in range(10500, 11000, 30):
+        with contextlib.suppress(OSError):
+            if all(map(is_free, range(base, base + 30))):
+                reservation.bind(f"\0strongroom-test-ports-{base}")
+                return base
+    raise AssertionError("no free ports")
+
+
+@pytest.fixture
+def place(tmp_path):
+    """The directory, the first port, and the options for both."""
+    directory = tmp_path / "it's here"
+    with socket.socket(socket.AF_UNIX) as reservation:
+        base = reserve_ports(reservation)
+        yield directory, base, ["--dir", directory, "--port-base", str(base), "--build", BUILD]
+        run(QUICKSTART, "down", "--dir", directory)

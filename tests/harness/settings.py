@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Changes the configuration of nodes that run."""
+
+import json
+import os
+
+import pytest
+
+from harness.cluster import to_yaml
+from harness.command import told
+
+SOAK = bool(os.environ.get("STRONGROOM_SOAK"))
+soak_only = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK runs it")
+
+
+def configure(node, settings):
+    """Write its usual configuration, with {"client.tls.crl": value} put in."""
+    config = json.loads(json.dumps(node.config(), default=str))  # no two ports share a section
+    for name, value in settings.items():
+        *sections, field = name.split(".")
+        place = config
+        for section in sections:
+            place = place.setdefault(section, {})
+        place[field] = value
+    node.config_path.write_text(to_yaml(config) + "\n")
+
+
+def reload(node, settings, **options):
+    """What `strongroom reload` says of this node, with these settings."""
+    configure(node, settings)
+    [result] = told(node.cluster, "reload", "--only", nodes=[node], **options)
+    return result
