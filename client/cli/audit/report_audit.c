@@ -15,12 +15,12 @@ static const struct {
 } topics[REPORT_TOPIC_COUNT] = {
     [REPORT_TOPIC_RECORD] = {"Calls", {0}},
     [REPORT_TOPIC_POLICY_EXTENDED] = {"Additions to the policy", {.operation = "audit.extend"}},
-    [REPORT_TOPIC_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.adopt"}},
+    [REPORT_TOPIC_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.replace"}},
     [REPORT_TOPIC_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
     [REPORT_TOPIC_DROPPED] = {"Refusals that were only counted", {.operation = "audit.left_out"}},
     [REPORT_TOPIC_NODE_KEYS] = {"Changes of keys, and refused calls", {.operation = "keys"}},
     [REPORT_TOPIC_BACKUP_SECRET] = {"Changes of the archive secret",
-                                    {.operation = "offsite.reseal"}},
+                                    {.operation = "backup.rotate_secret"}},
     [REPORT_TOPIC_ERASURES] = {"Erasures", {.operation = "erasure"}},
 };
 

@@ -57,7 +57,7 @@ static void name_operation(const char *path, struct sr_buf *out)
                                              {"Auth/RoleGrantPermission", "auth.role_grant"},
                                              {"Auth/RoleRevokePermission", "auth.role_revoke"},
                                              {"Cluster/UserUnlock", "auth.unlock"},
-                                             {"Cluster/BackupRemoveTarget", "offsite.forget"},
+                                             {"Cluster/BackupRemoveTarget", "backup.remove_target"},
                                              {"Cluster/MemberAdd", "cluster.add"},
                                              {"Cluster/MemberRemove", "cluster.remove"},
                                              {"Cluster/MemberUpdate", "cluster.update"},

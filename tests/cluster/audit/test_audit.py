@@ -233,7 +233,7 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
     restart(third)
     cluster.strongroom("audit", "adopt")
     cluster.put("b/1", "no entry")
-    assert search(cluster)[-1].items() >= {"operation": "audit.adopt", "certificate": "app", "detail": "enabled=0"}.items()
+    assert search(cluster)[-1].items() >= {"operation": "audit.replace", "certificate": "app", "detail": "enabled=0"}.items()
     signer = verify(cluster)[2]["signed_by"]
     cluster.strongroom("audit", "export", tmp_path / "export")
     assert verify(cluster, tmp_path / "export", "--signed-by", signer)[0]["first"] > 1

@@ -1,8 +1,8 @@
 # The admin port, compiled against a node that is not there (fakes.c) rather than linked to one.
 add_library(admin_on_fakes STATIC fakes.c)
-foreach(source admin admin_tls exposition health metrics_page process_metrics members_view
-        members_metrics status_page visitors backup_metrics backup_page restore_tests_page
-        client_metrics history key_metrics etcd_metrics)
+foreach(source admin port_tls exposition health metrics_page process_metrics members_view
+        members_metrics status_page listener backup_metrics backup_page restore_tests_page
+        client_metrics history encryption_metrics etcd_metrics)
     target_sources(admin_on_fakes PRIVATE ${CMAKE_SOURCE_DIR}/node/admin/${source}.c)
 endforeach()
 target_link_libraries(admin_on_fakes PUBLIC

@@ -69,7 +69,7 @@ static void each_command_has_its_entry(void **state)
     applied(*state, under_lease(put_text("l", ""), 26));
     assert_entries(expire(26, 1, COMMANDS_TERM), "lease.expire ok id=1a number=1 term=5 d:l ");
     assert_entries(expire(26, 1, COMMANDS_TERM), "");
-    assert_entries(init_backup(7), "offsite.init ok ");
+    assert_entries(init_backup(7), "backup.init ok ");
     applied(*state, init_voters(3));
     assert_entries(consistency_check(), "");
     Strongroom__Command *removal = remove_member(3);
