@@ -315,16 +315,16 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
         sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
-    Strongroom__V1__AuditState *catalog = sr_store_audit(context->store);
-    if (catalog->policy->enabled) {
+    Strongroom__V1__AuditState *state = sr_store_audit(context->store);
+    if (state->policy->enabled) {
         move_if_due(mover, catalog);
     }
-    if (catalog->expiry_record.len > 0 &&
-        sr_audit_prune_record_open(catalog->expiry_record, &expiry, &err) == SR_OK) {
+    if (state->expiry_record.len > 0 &&
+        sr_audit_prune_record_open(state->expiry_record, &expiry, &err) == SR_OK) {
         for (unsigned i = 0; i < context->config->targets_count; i++) {
             delete_expired(mover, i, catalog, expiry.base.number);
         }
     }
-    sr_audit_state_free(catalog);
+    sr_audit_state_free(state);
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }

@@ -143,7 +143,7 @@ static inline Strongroom__Command *revoke_permission(const char *role, const cha
 static inline Strongroom__Command *set_rules(uint32_t attempts_max, uint64_t lockout_ms)
 {
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_POLICY);
-    AUTH_REQUEST(command, policy, strongroom__login_rules);
+    AUTH_REQUEST(command, policy, strongroom__login_policy);
     command->auth->policy->max_login_attempts = attempts_max;
     command->auth->policy->lockout_duration_ms = lockout_ms;
     command->auth->policy->token_idle_timeout_ms = 900000;

@@ -1,6 +1,6 @@
 # The admin port, compiled against a node that is not there (fakes.c) rather than linked to one.
 add_library(admin_on_fakes STATIC fakes.c)
-foreach(source admin port_tls exposition health metrics_page process_metrics members_view
+foreach(source admin admin_tls exposition health metrics_page process_metrics members_view
         members_metrics status_page listener backup_metrics backup_page restore_tests_page
         client_metrics history encryption_metrics etcd_metrics)
     target_sources(admin_on_fakes PRIVATE ${CMAKE_SOURCE_DIR}/node/admin/${source}.c)
