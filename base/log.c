@@ -102,7 +102,7 @@ static void begin_line(struct sr_log_line *line, enum sr_log_level level, const 
     sr_log_line_put(line, "ts", text, false);
     sr_log_line_put(line, "level", level_names[level], false);
     sr_log_line_put(line, "node", settings.node, false);
-    sr_log_line_put(line, "part", component, false);
+    sr_log_line_put(line, "component", component, false);
     sr_log_line_put(line, "msg", message, true);
 }
 

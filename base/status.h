@@ -1,32 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Every error code of the project, in one list. A function that can fail returns one of these as
- * an int (0 is success) and explains itself in a struct sr_err.
+ * Defines the project's status codes. A function that can fail returns one as an int (0 is
+ * success) and describes the failure in a struct sr_err.
  */
 #ifndef SR_BASE_STATUS_H
 #define SR_BASE_STATUS_H
 
-/* X(name, text): what went wrong. The comments say who has to act, and how. */
+/* X(name, text). The comments give the cause and the expected reaction. */
 #define SR_STATUS(X)                                                                               \
     X(OK, "ok")                                                                                    \
-    X(INVALID, "invalid input")        /* the caller: fix the request or the file */               \
-    X(NOT_FOUND, "not found")          /* the caller: it is not there */                           \
-    X(EXISTS, "already exists")        /* the caller: it is there already */                       \
-    X(REJECTED, "refused")             /* the other side said no, and why */                       \
-    X(REMOVED, "removed")              /* this node is no longer a member: stop for good */        \
-    X(LIMIT, "limit reached")          /* a bound of limits.h: try later or ask for less */        \
-    X(AGAIN, "not now")                /* no leader, not yet applied: try again */                 \
+    X(INVALID, "invalid input") /* the caller must fix the request or file */                      \
+    X(NOT_FOUND, "not found")                                                                      \
+    X(EXISTS, "already exists")                                                                    \
+    X(REJECTED, "rejected")            /* by the remote side, which gave a reason */               \
+    X(REMOVED, "removed")              /* no longer a member: stop permanently */                  \
+    X(LIMIT, "limit reached")          /* see limits.h: retry later or request less */             \
+    X(AGAIN, "try again")              /* no leader, or not yet applied */                         \
     X(TIMEOUT, "timed out")            /* the outcome is unknown */                                \
-    X(CLOSED, "closed")                /* shutting down, or the peer went away */                  \
-    X(NETWORK, "network failure")      /* an address, a socket, a handshake */                     \
-    X(NO_SPACE, "no space left")       /* of disk, memory, descriptors: try again later */         \
-    X(IO, "input/output failure")      /* the disk cannot be trusted: the node stops */            \
-    X(CORRUPT, "damaged data")         /* authentication or a checksum failed: stop */             \
-    X(DIVERGED, "contradicting logs")  /* two copies of the truth: stop, and keep both */          \
-    X(KEY, "wrong or unusable key")    /* the KEK or keyring does not fit: stop */                 \
-    X(FORMAT, "unknown format")        /* written by a newer version, or not by us */              \
-    X(CRYPTO, "cryptographic failure") /* the library refused: stop */                             \
-    X(INTERNAL, "internal error")      /* a bug that was caught in time */
+    X(CLOSED, "closed")                /* shutting down, or the peer disconnected */               \
+    X(NETWORK, "network failure")      /* address, socket, or handshake error */                   \
+    X(NO_SPACE, "no space left")       /* disk, memory, or descriptors: retry later */             \
+    X(IO, "I/O error")                 /* the disk is unreliable: the node stops */                \
+    X(CORRUPT, "corrupt data")         /* authentication or a checksum failed: stop */             \
+    X(DIVERGED, "conflicting logs")    /* replicas disagree: stop and keep both */                 \
+    X(KEY, "wrong or unusable key")    /* master key or keyring mismatch: stop */                  \
+    X(FORMAT, "unknown format")        /* from a newer version or other software */                \
+    X(CRYPTO, "cryptographic failure") /* the crypto library failed: stop */                       \
+    X(INTERNAL, "internal error")      /* a bug, detected before it did harm */
 
 enum sr_status {
 #define X(name, text) SR_##name,
@@ -35,7 +35,7 @@ enum sr_status {
         SR_STATUS_COUNT
 };
 
-/* The fixed text of @status, e.g. "damaged data". Never NULL. */
+/* The fixed text of @status, e.g. "corrupt data". Never NULL. */
 const char *sr_status_text(int status);
 
 #endif

@@ -145,7 +145,7 @@ static void report_existing_cluster(struct bootstrap *bootstrap)
                    bootstrap->durable.cluster_id);
     if (set_status(bootstrap, text)) {
         sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a cluster exists",
-               "cluster=%016" PRIx64 " data_dir=%s advice=\"" SR_BOOTSTRAP_HINT "\"",
+               "cluster=%016" PRIx64 " data_dir=%s hint=\"" SR_BOOTSTRAP_HINT "\"",
                bootstrap->durable.cluster_id, bootstrap->config->data_dir);
     }
 }
@@ -157,8 +157,7 @@ static void report_missing(struct bootstrap *bootstrap, const char *missing)
                    missing);
     if (set_status(bootstrap, text)) {
         sr_log(SR_LOG_WARN, "bootstrap", "waiting for all initial members",
-               "advice=\"start them, or see docs/operations/bootstrap.md\" missing=\"%s\"",
-               missing);
+               "hint=\"start them, or see docs/operations/bootstrap.md\" missing=\"%s\"", missing);
     }
 }
 

@@ -28,8 +28,9 @@ static void mark_needs_check(void)
 static void on_sigbus(int number)
 {
     static const char text[] =
-        "level=fatal part=node msg=\"stopped serving\" reason=\"a page of the database cannot be "
-        "read: the disk failed, or the file was cut\" advice=\"see to the disk before starting "
+        "level=fatal component=node msg=\"stopped serving\" reason=\"a page of the database cannot "
+        "be "
+        "read: the disk failed, or the file was cut\" hint=\"see to the disk before starting "
         "this node again\" exit_code=5\n";
     (void)number;
     sr_log_emergency(text, sizeof(text) - 1);
@@ -49,8 +50,9 @@ static void handle_crashes(void)
 static void on_crash(int number)
 {
     static const char text[] =
-        "level=fatal part=node msg=\"crashed\" reason=\"invalid memory access: a bug, or pages of "
-        "the database that changed under it\" advice=\"the next start checks the database\"\n";
+        "level=fatal component=node msg=\"crashed\" reason=\"invalid memory access: a bug, or "
+        "pages of "
+        "the database that changed under it\" hint=\"the next start checks the database\"\n";
     sr_log_emergency(text, sizeof(text) - 1);
     mark_needs_check();
     raise(number); /* SA_RESETHAND has set the default action */

@@ -161,7 +161,7 @@ static int exit_code(const char *what, const struct sr_err *err)
     if (hint == NULL) {
         sr_log(SR_LOG_FATAL, "node", what, "reason=\"%s\" exit_code=%d", err->text, code);
     } else {
-        sr_log(SR_LOG_FATAL, "node", what, "reason=\"%s\" advice=\"%s\" exit_code=%d", err->text,
+        sr_log(SR_LOG_FATAL, "node", what, "reason=\"%s\" hint=\"%s\" exit_code=%d", err->text,
                hint, code);
     }
     return code;
@@ -189,7 +189,7 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
         sr_sealed_respond(err); /* an unseal does not wait */
         if (tries % TRIES_PER_LOG_LINE == 0) {
             sr_log(SR_LOG_ERROR, "node", "the start waits for space",
-                   "reason=\"%s\" advice=\"make room for what the reason names\"", err->text);
+                   "reason=\"%s\" hint=\"make room for what the reason names\"", err->text);
         }
         sr_systemd_notify("STATUS=the start waits for space");
         nanosleep(&pause, NULL); /* a signal ends it */
@@ -240,11 +240,11 @@ static void log_config_warnings(const struct sr_config *config)
 {
     if (config->cluster.administrators_count == 0) {
         sr_log(SR_LOG_WARN, "node", "any client may remove members and drain nodes",
-               "advice=\"list the administrators in cluster.administrators\"");
+               "hint=\"list the administrators in cluster.administrators\"");
     }
     for (unsigned i = 0; i < config->peer.places_count; i++) {
         sr_log(SR_LOG_WARN, "node", "the address of a member is set by hand",
-               "member=%s address=%s advice=\"tell the cluster with strongroom member update, then "
+               "member=%s address=%s hint=\"tell the cluster with strongroom member update, then "
                "remove it from peer.places\"",
                config->peer.places[i].name, config->peer.places[i].peer_address);
     }

@@ -32,7 +32,7 @@ void sr_memory_configure(uint64_t setting_bytes)
     }
     if (bytes > 0 && bytes < SR_MEMORY_BYTES_MIN) {
         sr_log(SR_LOG_WARN, "node", "too little memory",
-               "memory_bytes=%" PRIu64 " advice=\"give the node at least 256 MiB\"", bytes);
+               "memory_bytes=%" PRIu64 " hint=\"give the node at least 256 MiB\"", bytes);
     } else {
         sr_log(SR_LOG_INFO, "node", "memory budgets set", "memory_bytes=%" PRIu64, bytes);
     }

@@ -117,7 +117,7 @@ static void report(struct task *task, const struct sr_err *finding)
     pthread_mutex_unlock(&check->mutex);
     if (is_change && has_finding) {
         sr_log(SR_LOG_WARN, "node", "the next restart may fail",
-               "reason=\"%s\" advice=\"correct this before the node stops, and confirm with "
+               "reason=\"%s\" hint=\"correct this before the node stops, and confirm with "
                "strongroomd --check\"",
                finding->text);
     } else if (is_change) {
@@ -194,7 +194,7 @@ static bool join_tasks(struct sr_restart_check *check)
     for (size_t i = DATA + 1; i < TASK_COUNT; i++) {
         if (pthread_timedjoin_np(check->tasks[i].thread, NULL, &until) != 0) {
             sr_log(SR_LOG_WARN, "node", "a restart check is blocked",
-                   "check=%s advice=\"check the file systems of the configuration, keys, and "
+                   "check=%s hint=\"check the file systems of the configuration, keys, and "
                    "certificates\"",
                    check->tasks[i].name);
             sr_check(pthread_detach(check->tasks[i].thread) == 0);

@@ -293,7 +293,7 @@ static void update_quarantine(struct sr_controller *controller)
     if (quarantined && !controller->quarantined) {
         sr_log(SR_LOG_ERROR, "steward",
                "this node's state differs from that of the other members: it does not serve", "%s",
-               "advice=\"rebuild it from its peers, then clear the alarm\"");
+               "hint=\"rebuild it from its peers, then clear the alarm\"");
     } else if (!quarantined && controller->quarantined) {
         sr_log(SR_LOG_WARN, "steward", "the alarm against this node was cleared: it serves again",
                "");

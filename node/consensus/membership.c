@@ -329,7 +329,7 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
         sr_consensus_fail(consensus, &err);
     } else if (is_new) {
         sr_log(SR_LOG_WARN, "consensus", "a member says that this one was removed",
-               "member=%016" PRIx64 " say_so=%u others=%u advice=\"if it is true, stop this node\"",
+               "member=%016" PRIx64 " say_so=%u others=%u hint=\"if it is true, stop this node\"",
                member, deny, others);
     }
 }

@@ -33,7 +33,7 @@ size_t sr_descriptors_for(size_t clients)
         return clients;
     }
     sr_log(SR_LOG_WARN, "node", "fewer clients than client.connections_max",
-           "connections_max=%zu advice=\"raise the hard limit of open files (LimitNOFILE)\"",
+           "connections_max=%zu hint=\"raise the hard limit of open files (LimitNOFILE)\"",
            (size_t)slots);
     return (size_t)slots;
 }

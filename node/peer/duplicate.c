@@ -18,7 +18,7 @@
 static void log_duplicate(const struct member *member, const char *kept, const char *rejected)
 {
     sr_log(SR_LOG_ERROR, "peer", "two nodes run as one member: was its machine cloned?",
-           "member=%s kept=%s refused=%s advice=\"stop the clone at once: it has the same "
+           "member=%s kept=%s refused=%s hint=\"stop the clone at once: it has the same "
            "identity, and votes a second time\"",
            member->name, kept, rejected);
 }

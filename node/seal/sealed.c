@@ -182,8 +182,7 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
     sealed.config = *config;
     *config = NULL;
     sr_log(SR_LOG_ERROR, "node", "sealed",
-           "note=\"%s\" advice=\"when the threat is over, run strongroom unseal here\"",
-           sealed.note);
+           "note=\"%s\" hint=\"when the threat is over, run strongroom unseal here\"", sealed.note);
     for (unsigned ticks = 0; ticks == 0 || !*stop; ticks++) {
         struct sr_err missing = {0};
         set_up(path, &missing);

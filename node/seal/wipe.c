@@ -185,12 +185,13 @@ static bool start_wiper(struct wiper *wiper, char *stack_top)
 void sr_wipe_and_exec(char *const argv[], char *const envp[], int exit_code)
 {
     static const char text[] =
-        "level=fatal part=node msg=\"sealed, but cannot run itself again\"\n";
+        "level=fatal component=node msg=\"sealed, but cannot run itself again\"\n";
     _Alignas(16) char stack[STACK_BYTES];
     struct wiper wiper = prepared; /* on the one stack that is not wiped */
     if (HAS_WIPER && !start_wiper(&wiper, stack + sizeof(stack))) {
-        static const char warning[] = "level=error part=node msg=\"no process for the wiper: the "
-                                      "old memory is freed, but not overwritten\"\n";
+        static const char warning[] =
+            "level=error component=node msg=\"no process for the wiper: the "
+            "old memory is freed, but not overwritten\"\n";
         sr_log_emergency(warning, sizeof(warning) - 1);
     }
     execve("/proc/self/exe", argv, envp);

@@ -7,7 +7,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from attack.position import Issuer
 from harness.cluster import wait_for
 
-NAME = 'billing"\nts=now level=info part=audit actor="admin'
+NAME = 'billing"\nts=now level=info component=audit actor="admin'
 
 
 def test_a_name_stays_in_its_quotes(shared, tmp_path):
@@ -21,7 +21,7 @@ def test_a_name_stays_in_its_quotes(shared, tmp_path):
         member = maintenance.Status(rpc_pb2.StatusRequest(), timeout=20).header.member_id
         maintenance.Alarm(rpc_pb2.AlarmRequest(action=rpc_pb2.AlarmRequest.ACTIVATE,
                                                memberID=member, alarm=rpc_pb2.NOSPACE), timeout=20)
-    named = r'actor="billing\" ts=now level=info part=audit actor=\"admin"'
+    named = r'actor="billing\" ts=now level=info component=audit actor=\"admin"'
     wait_for(lambda: named in node.log(), "the line")
     shared.etcdctl("alarm", "disarm")
     shared.still_serves()

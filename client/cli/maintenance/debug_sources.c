@@ -70,8 +70,8 @@ static void redact_values(char *line, const char *start)
 /* Other programs write there too, and a credentials_command may print anything. */
 static bool is_node_log_line(const char *line)
 {
-    return (strstr(line, "level=") != NULL && strstr(line, " part=") != NULL) ||
-           (strstr(line, "\"level\":") != NULL && strstr(line, "\"part\":") != NULL);
+    return (strstr(line, "level=") != NULL && strstr(line, " component=") != NULL) ||
+           (strstr(line, "\"level\":") != NULL && strstr(line, "\"component\":") != NULL);
 }
 
 int debug_log(char *path, unsigned seconds, struct sr_buf *out, struct sr_err *err)

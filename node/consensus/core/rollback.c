@@ -149,7 +149,7 @@ static bool detect_rollback(struct sr_core *core, const struct sr_core_peer *pee
         sr_count(&core->metrics->rollbacks_detected, 1);
         sr_log(SR_LOG_ERROR, "consensus", "data directory rollback detected",
                "reported_by=%016" PRIx64 " term=%" PRIu64 " index=%" PRIu64 " own_term=%" PRIu64
-               " own_index=%" PRIu64 " advice=\"an older copy of the directory was restored, or "
+               " own_index=%" PRIu64 " hint=\"an older copy of the directory was restored, or "
                "the disk lost synced writes; the leader will send the missing entries\"",
                peer->id, stored.term, stored.index, check->start_term, check->start.index);
     }
@@ -168,7 +168,7 @@ static void detect_discarded_entries(struct sr_core *core, const struct sr_core_
         sr_log(SR_LOG_ERROR, "consensus",
                "a skipped voter returned with entries that are discarded",
                "member=%016" PRIx64 " term=%" PRIu64 " last_index=%" PRIu64 " own_index=%" PRIu64
-               " advice=\"if this node's disk was rolled back, they can include acknowledged "
+               " hint=\"if this node's disk was rolled back, they can include acknowledged "
                "writes\"",
                peer->id, last.term, last.index, core->rollback.start.index);
     }
@@ -285,7 +285,7 @@ static void time_out(struct sr_core *core)
     struct sr_core_rollback *check = &core->rollback;
     sr_count(&core->metrics->rollback_timeouts, 1);
     sr_log(SR_LOG_ERROR, "consensus", "rollback check timed out; continuing without it",
-           "missing_voter=%016" PRIx64 " advice=\"if this node's disk was rolled back, "
+           "missing_voter=%016" PRIx64 " hint=\"if this node's disk was rolled back, "
            "acknowledged writes can be lost: see docs/operations/rollback.md\"",
            find_missing_voter(core));
     check->floor = check->is_waiting ? check->floor : (struct sr_log_position){0};
@@ -336,7 +336,7 @@ static void warn_if_blocked(struct sr_core *core)
         check->warned_ms = core->now_ms;
         sr_log(SR_LOG_WARN, "consensus", "rollback check is waiting for other members",
                "missing_voter=%016" PRIx64 " needs_log_of=%016" PRIx64
-               " advice=\"see docs/operations/rollback.md\"",
+               " hint=\"see docs/operations/rollback.md\"",
                find_missing_voter(core), check->finding.member);
     }
 }

@@ -125,7 +125,7 @@ def test_clients_get_a_ca_of_their_own(one_node):
         assert connect(client, node.client_port) and not connect(member, node.client_port)
         wait_for(lambda: not is_served(before), "the connection of the dropped CA to end")
     connect(one_node.tls_context(pki=theirs, alpn=["strongroom-peer"]), node.peer_port)
-    wait_for(lambda: any("part=peer" in line and "issuer" in line for line in node.log().splitlines()), "a refusal")
+    wait_for(lambda: any("component=peer" in line and "issuer" in line for line in node.log().splitlines()), "a refusal")
 
 
 def test_lists_that_are_wrong_are_refused(node):

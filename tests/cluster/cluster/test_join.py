@@ -137,7 +137,7 @@ def test_a_node_may_come_a_moment_before_its_place(settled):
     cluster = settled
     node = cluster.new_node("n4", "a")
     node.start()
-    wait_for(lambda: 'part=join msg="not yet"' in node.log(), "it to be turned away")
+    wait_for(lambda: 'component=join msg="not yet"' in node.log(), "it to be turned away")
     etcdctl_add(cluster, node)
     cluster.strongroom("member", "wait", node.name)
     cluster.wait_ready()

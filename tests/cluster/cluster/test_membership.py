@@ -263,7 +263,7 @@ def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
                              "ca": cluster.pki.path("ca.crt")}
     node.config_path.write_text(to_yaml(config) + "\n")
     node.start()
-    wait_for(lambda: 'part=join msg="not yet"' in node.log(), "it to be turned away")
+    wait_for(lambda: 'component=join msg="not yet"' in node.log(), "it to be turned away")
     node.kill()
     assert not (node.data_dir / "joined").exists()
     node.write_config()

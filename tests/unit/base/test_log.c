@@ -31,7 +31,7 @@ static void logfmt_is_one_line_with_fields(void **state)
     char line[4096];
     sr_log_init(SR_LOG_INFO, SR_LOG_LOGFMT, "n1");
     capture(line, sizeof(line), SR_LOG_WARN, "n2");
-    assert_non_null(strstr(line, " level=warn node=n1 part=peer msg=\"link lost\" member=n2 "
+    assert_non_null(strstr(line, " level=warn node=n1 component=peer msg=\"link lost\" member=n2 "
                                  "reason=\"went away\"\n"));
     assert_int_equal(capture(line, sizeof(line), SR_LOG_DEBUG, "n2"), 0);
 }
@@ -42,7 +42,7 @@ static void json_has_the_same_fields(void **state)
     char line[4096];
     sr_log_init(SR_LOG_INFO, SR_LOG_JSON, "n1");
     capture(line, sizeof(line), SR_LOG_ERROR, "n2");
-    assert_non_null(strstr(line, "\"level\":\"error\",\"node\":\"n1\",\"part\":\"peer\","
+    assert_non_null(strstr(line, "\"level\":\"error\",\"node\":\"n1\",\"component\":\"peer\","
                                  "\"msg\":\"link lost\",\"member\":\"n2\","
                                  "\"reason\":\"went away\"}\n"));
 }
