@@ -119,7 +119,7 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
     bool needs_check = sr_needs_check_is_set(config->data_dir);
     if (needs_check) {
         sr_log(SR_LOG_WARN, "node", "the start checks all data",
-               "reason=\"state/suspect is there: the node has met damage, or has crashed\"");
+               "reason=\"state/needs-check is there: the node has met damage, or has crashed\"");
     }
     struct sr_install_options options = options_of(config, dir, needs_check);
     struct sr_install_options installation = options;

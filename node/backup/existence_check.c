@@ -52,7 +52,7 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
     report.incremental_until = incremental_until;
     report.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
     sr_count(&job->metrics.missing_detected, missing ? 1 : 0);
-    sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "offsite",
+    sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "backup",
            missing ? "what was shipped is not there any more" : "what was missing is there again",
            "target=%s kind=%c sequence=%" PRIu64 " revision=%" PRId64, job->config->name, job->kind,
            sequence, incremental_until);

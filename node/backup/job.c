@@ -106,13 +106,13 @@ static bool claim(struct sr_backup_job *job, const Strongroom__BackupClaim *befo
         return false;
     }
     if (error != SR_API_NONE) {
-        sr_log(SR_LOG_DEBUG, "offsite", "no claim", "target=%s kind=%c reason=\"%s\"",
+        sr_log(SR_LOG_DEBUG, "backup", "no claim", "target=%s kind=%c reason=\"%s\"",
                job->config->name, job->kind, sr_api_error_text(error));
         return false;
     }
     if (before != NULL) {
         sr_count(&job->metrics.takeovers, 1);
-        sr_log(SR_LOG_WARN, "offsite", "took over",
+        sr_log(SR_LOG_WARN, "backup", "took over",
                "target=%s kind=%c from=%016" PRIx64 " sequence=%" PRIu64, job->config->name,
                job->kind, before->member_id, before->sequence);
     }
@@ -228,7 +228,7 @@ static void abandon_claim(struct sr_backup_job *job)
 {
     atomic_store(&job->claim_number, 0);
     atomic_store(&job->claim_lost, true);
-    sr_log(SR_LOG_ERROR, "offsite", "a shipment does not get on, and is left to other members",
+    sr_log(SR_LOG_ERROR, "backup", "a shipment does not get on, and is left to other members",
            "target=%s kind=%c minutes=%" PRIu64, job->config->name, job->kind,
            SR_BACKUP_JOB_STALL_MS / 60000);
 }

@@ -77,7 +77,7 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
     job->not_before_ns =
         context->env.monotonic_ns(context->env.arg) + (wait_ns << job->consecutive_failures);
     job->consecutive_failures += job->consecutive_failures < 6 ? 1 : 0;
-    sr_log(SR_LOG_WARN, "offsite", "shipment failed", "target=%s kind=%c class=%s reason=\"%s\"",
+    sr_log(SR_LOG_WARN, "backup", "shipment failed", "target=%s kind=%c class=%s reason=\"%s\"",
            job->config->name, job->kind, sr_backup_job_reason_text(reason), text);
 }
 
@@ -135,10 +135,10 @@ static void clean_up(struct sr_backup_job *job, uint64_t prefix_id)
     sr_object_prefix(prefix_id, job->kind, prefix);
     prefix[strcspn(prefix, "/") + 1] = 0; /* covers full and incremental backups */
     if (sr_target_clean(job->target, prefix, CLEAN_AGE_MS, &count, &err) != SR_OK) {
-        sr_log(SR_LOG_WARN, "offsite", "cannot clean, ignoring", "target=%s reason=\"%s\"", name,
+        sr_log(SR_LOG_WARN, "backup", "cannot clean, ignoring", "target=%s reason=\"%s\"", name,
                err.text);
     } else if (count > 0) {
-        sr_log(SR_LOG_INFO, "offsite", "unfinished uploads ended", "target=%s count=%" PRIu64, name,
+        sr_log(SR_LOG_INFO, "backup", "unfinished uploads ended", "target=%s count=%" PRIu64, name,
                count);
     }
     sr_backup_job_prune(job);
@@ -155,7 +155,7 @@ static void record_success(struct sr_backup_job *job, const struct sr_backup *ba
     sr_gauge_set(&job->metrics.last_duration_ms, (int64_t)duration_ms);
     job->consecutive_failures = 0;
     atomic_store(&job->compacted, false);
-    sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "offsite", "shipped",
+    sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "backup", "shipped",
            "target=%s kind=%c sequence=%" PRIu64 " since=%" PRId64 " revision=%" PRId64
            " bytes=%" PRIu64 " duration_ms=%" PRIu64,
            job->config->name, job->kind, backup->sequence, backup->info.header.since,

@@ -46,8 +46,7 @@ static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__
     prefix_id |= 1;
     int status = propose_prefix(job, claim, prefix_id, 0, err);
     if (status == SR_OK) {
-        sr_log(SR_LOG_WARN, "offsite",
-               "another cluster has shipped there: this one ships beside it",
+        sr_log(SR_LOG_WARN, "backup", "another cluster has shipped there: this one ships beside it",
                "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id,
                prefix_id);
     }

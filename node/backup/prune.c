@@ -253,10 +253,10 @@ static bool propose_prune(const struct prune *prune)
     bool any = request.n_sequence > 0 || request.incremental_before > 0;
     enum sr_api_error error = any ? job_propose(prune->job, &change) : SR_API_NONE;
     if (error != SR_API_NONE) {
-        sr_log(SR_LOG_WARN, "offsite", "nothing is pruned, ignoring", "target=%s reason=\"%s\"",
+        sr_log(SR_LOG_WARN, "backup", "nothing is pruned, ignoring", "target=%s reason=\"%s\"",
                prune->job->config->name, sr_api_error_text(error));
     } else if (any) {
-        sr_log(SR_LOG_INFO, "offsite", "pruned", "target=%s full=%zu changes=%" PRIu64,
+        sr_log(SR_LOG_INFO, "backup", "pruned", "target=%s full=%zu changes=%" PRIu64,
                prune->job->config->name, request.n_sequence, request.incremental_objects);
     }
     sr_free(sequences);

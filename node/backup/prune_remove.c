@@ -18,7 +18,7 @@ static bool remove_object(struct prune *prune, const char *name)
     if (status == SR_OK) {
         sr_count(&prune->job->metrics.pruned, 1);
     } else if (status != SR_NOT_FOUND) {
-        sr_log(SR_LOG_WARN, "offsite", "cannot remove, ignoring", "target=%s reason=\"%s\"",
+        sr_log(SR_LOG_WARN, "backup", "cannot remove, ignoring", "target=%s reason=\"%s\"",
                prune->job->config->name, err.text);
         prune->is_denied = true;
     }

@@ -80,7 +80,7 @@ static const char *find_remaining_copy(const struct sr_erasure_task *task,
     static const char *const states[] = {"incoming/state/data.mdb", "replaced"};
     bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
     /* A copy of the state for new data keys holds the log until it has applied the erasure. */
-    uint64_t index = has_file(node, "reseal") ? task->index : task->key_index;
+    uint64_t index = has_file(node, "reencrypt") ? task->index : task->key_index;
     if (task->compacted > 0 && !sr_erasure_is_compacted(node->store, task->compacted)) {
         return "history";
     }

@@ -27,7 +27,7 @@ static size_t recorded;                                   /* of the events in it
 
 static const char *path_of(const char *data_dir, char out[PATH_MAX])
 {
-    (void)snprintf(out, PATH_MAX, "%s/unrecorded", data_dir);
+    (void)snprintf(out, PATH_MAX, "%s/audit-spool", data_dir);
     return out;
 }
 

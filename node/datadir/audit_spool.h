@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * DIR/unrecorded: what this node did by itself, and the audit does not have yet. Seals, unseals and
- * reloads need no majority, but their entries do. The file is in the clear. Any thread; all block.
+ * DIR/audit-spool: what this node did by itself, and the audit does not have yet. Seals, unseals
+ * and reloads need no majority, but their entries do. The file is in the clear. Any thread; all
+ * block.
  */
 #ifndef SR_NODE_DATADIR_AUDIT_SPOOL_H
 #define SR_NODE_DATADIR_AUDIT_SPOOL_H

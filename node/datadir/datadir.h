@@ -9,12 +9,13 @@
  *   DIR/log/      the Raft log (storage/raftlog/raftlog.h)
  *   DIR/state/    LMDB (storage/mvcc/store.h)
  *   DIR/incoming/ a snapshot that will replace the state (node/datadir/install.h)
- *   DIR/reseal/   a copy of the state under a new data key (node/encryption/reencrypt.h)
+ *   DIR/reencrypt/   a copy of the state under a new data key (node/encryption/reencrypt.h)
  *   DIR/key-uses  how much the active data key has sealed (clear text)
  *   DIR/clock     the reference for the wall clock (node/datadir/clock_guard.h)
  *   DIR/diverged  only after the leader had contradicted what was committed here: why
  *   DIR/sealed    only while the node is sealed (node/datadir/seal_marker.h)
- *   DIR/drill/    the work directory of restore tests (node/backup/restore_test/restore_tests.h)
+ *   DIR/restore-test/    the work directory of restore tests
+ * (node/backup/restore_test/restore_tests.h)
  *
  * A new directory gets its parts in this order: subdirectories, keyring, format. Once its log has
  * been started, the format file says so. From then on a missing part is a loss, and the node does

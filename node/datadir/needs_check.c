@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define FOLDER "/state"
-#define MARKER FOLDER "/suspect"
+#define MARKER FOLDER "/needs-check"
 
 /* Without snprintf, which a signal handler must not call. Too long a path becomes an empty one. */
 static const char *path_of(const char *data_dir, const char *name, char out[PATH_MAX])

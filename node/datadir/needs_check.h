@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The mark DIR/state/suspect, an empty file. A node sets it when it meets damage or crashes. A
+ * The mark DIR/state/needs-check, an empty file. A node sets it when it meets damage or crashes. A
  * start that finds it checks everything before it serves, however long that takes (decision 0050).
  */
 #ifndef SR_NODE_DATADIR_NEEDS_CHECK_H

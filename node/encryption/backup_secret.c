@@ -70,7 +70,7 @@ int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, str
     }
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (status == SR_OK) {
-        sr_log(SR_LOG_WARN, "keys", "archives are sealed and signed with other keys",
+        sr_log(SR_LOG_WARN, "encryption", "archives are sealed and signed with other keys",
                "actor=\"%s\" hint=\"note the fingerprint that strongroom key list shows\"", actor);
         (void)sr_backup_secret_backfill_time(rotation, err); /* or the leader does */
     }

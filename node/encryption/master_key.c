@@ -81,7 +81,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
     }
     status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
     if (status == SR_OK) {
-        sr_log(SR_LOG_INFO, "keys", names[change].done, "actor=\"%s\" former=%s", actor,
+        sr_log(SR_LOG_INFO, "encryption", names[change].done, "actor=\"%s\" former=%s", actor,
                previous->check);
     } else {
         sr_err_prefix(err,

@@ -25,7 +25,7 @@
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/entry.h"
 
-#define PATH_BYTES (PATH_MAX + 16)
+#define PATH_BYTES (PATH_MAX + 32)
 #define MS_NS      UINT64_C(1000000)
 /* So many entries are applied at a time. A copy that lacks fewer is close behind. */
 #define BATCH_ENTRIES     4
@@ -37,7 +37,7 @@
 static const char *path_of(const struct sr_reencrypt *reencrypt, const char *below,
                            char out[PATH_BYTES])
 {
-    (void)snprintf(out, PATH_BYTES, "%s/reseal%s", reencrypt->dir->path, below);
+    (void)snprintf(out, PATH_BYTES, "%s/reencrypt%s", reencrypt->dir->path, below);
     return out;
 }
 
@@ -49,7 +49,7 @@ static int exchange(const char *one, const char *other, struct sr_err *err)
                               other);
 }
 
-/* Make DIR/reseal/state, and find out now whether it can take the place of the state. */
+/* Make DIR/reencrypt/state, and find out now whether it can take the place of the state. */
 static int make_workdir(const struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char top[PATH_BYTES];
@@ -115,7 +115,7 @@ static void *copy_main(void *arg)
 {
     struct copy_job *copy_job = arg;
     struct sr_snapshot_writer *writer = NULL;
-    pthread_setname_np(pthread_self(), "sr-reseal");
+    pthread_setname_np(pthread_self(), "sr-reencrypt");
     sr_background_thread();
     int status = sr_snapshot_writer_open(&copy_job->options, &writer, copy_job->err);
     status = status == SR_OK ? copy_chunks(copy_job, writer, copy_job->err) : status;

@@ -3,10 +3,11 @@
  * A copy of the node's state under the active data key, which takes the place of the state at a
  * stop (decision 0064).
  *
- *   state ─snapshot─► DIR/reseal ─follows the log─► same index, same hash ─► directories exchanged
+ *   state ─snapshot─► DIR/reencrypt ─follows the log─► same index, same hash ─► directories
+ * exchanged
  *
  * The exchange is one atomic rename, and the log stays as it is. So whatever a start finds in
- * DIR/reseal is of no use: an unfinished copy, or the old state.
+ * DIR/reencrypt is of no use: an unfinished copy, or the old state.
  *
  * All functions block. One thread at a time.
  */
@@ -36,7 +37,7 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
                       struct sr_err *err);
 /* Apply the log to the copy, until it is close behind the state. */
 int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err);
-/* Remove DIR/reseal, if it is there, and hold the log no longer. */
+/* Remove DIR/reencrypt, if it is there, and hold the log no longer. */
 int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err);
 /* After consensus has stopped: apply the rest, and exchange the directories. From then on the store
  * can only be closed. SR_CORRUPT: the copy differs, and the state stays. */

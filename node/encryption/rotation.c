@@ -42,8 +42,9 @@ static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int
     rotation->blockers[kind] = status == SR_OK ? (struct sr_err){0} : *err;
     pthread_mutex_unlock(&rotation->mutex);
     if (is_new && !atomic_load(&rotation->stop)) {
-        sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "keys", "a change of keys waits",
-               "kind=%s reason=\"%s\"", sr_key_kind_name(kind), err->text);
+        sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "encryption",
+               "a change of keys waits", "kind=%s reason=\"%s\"", sr_key_kind_name(kind),
+               err->text);
     }
 }
 
@@ -191,7 +192,7 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     install_failure = (struct sr_err){0};
     sr_uses_load(rotation);
     sr_check(sr_thread_start(&rotation->thread, rotation_main, rotation) == 0);
-    pthread_setname_np(rotation->thread, "sr-keys");
+    pthread_setname_np(rotation->thread, "sr-rotation");
     return rotation;
 }
 
@@ -221,9 +222,9 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
     }
     if (is_healthy && rotation->is_reencrypted) {
         if (sr_reencrypt_install(&rotation->reencrypt, &err) == SR_OK) {
-            sr_log(SR_LOG_INFO, "keys", "the resealed state is in place", "");
+            sr_log(SR_LOG_INFO, "encryption", "the resealed state is in place", "");
         } else {
-            sr_log(SR_LOG_ERROR, "keys", "the resealed state is not taken", "reason=\"%s\"",
+            sr_log(SR_LOG_ERROR, "encryption", "the resealed state is not taken", "reason=\"%s\"",
                    err.text);
             install_failure = err;
         }

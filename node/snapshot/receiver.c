@@ -51,13 +51,13 @@ static void *run_receiver(void *arg)
         int status = sr_snapshot_receiver_attempt(receiver, member, &err);
         if (status == SR_OK) {
             sr_count(&receiver->metrics.snapshots_received, 1);
-            sr_log(SR_LOG_INFO, "image", "complete, starting anew to adopt it", "");
+            sr_log(SR_LOG_INFO, "snapshot", "complete, starting anew to adopt it", "");
             options->on_complete(options->arg);
             return NULL;
         }
         if (status != SR_CLOSED) {
             sr_count(&receiver->metrics.failures, 1);
-            sr_log(SR_LOG_WARN, "image", "not received, trying again",
+            sr_log(SR_LOG_WARN, "snapshot", "not received, trying again",
                    "member=%016" PRIx64 " reason=\"%s\"", member, err.text);
         }
         bool made_progress = sr_counter_read(&receiver->metrics.received_bytes) != before;

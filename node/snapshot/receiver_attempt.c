@@ -63,7 +63,7 @@ static int stage(struct attempt *attempt, struct sr_err *err)
     if (status == SR_OK || status == SR_EXISTS || status == SR_NO_SPACE || status == SR_IO) {
         return status;
     }
-    sr_log(SR_LOG_WARN, "image", "what was staged is thrown away", "reason=\"%s\"", err->text);
+    sr_log(SR_LOG_WARN, "snapshot", "what was staged is thrown away", "reason=\"%s\"", err->text);
     return restart_staging(attempt, err);
 }
 
@@ -133,7 +133,7 @@ static void report_progress(struct attempt *attempt)
     uint64_t now_ns = sr_clock_monotonic_ns();
     if (now_ns - attempt->logged_ns >= LOG_INTERVAL_NS) {
         attempt->logged_ns = now_ns;
-        sr_log(SR_LOG_INFO, "image", "receiving",
+        sr_log(SR_LOG_INFO, "snapshot", "receiving",
                "member=%016" PRIx64 " received_bytes=%" PRIu64 " bytes=%" PRIu64, attempt->member,
                attempt->bytes, attempt->total);
     }
@@ -155,7 +155,7 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
     attempt->index = begin->index;
     attempt->total = begin->bytes;
     attempt->bytes = begin->resumed ? position.bytes : 0;
-    sr_log(SR_LOG_INFO, "image", begin->resumed ? "receiving on" : "receiving",
+    sr_log(SR_LOG_INFO, "snapshot", begin->resumed ? "receiving on" : "receiving",
            "member=%016" PRIx64 " index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64
            " bytes=%" PRIu64 " at=%" PRIu64,
            attempt->member, begin->index, begin->term, begin->revision, begin->bytes,
@@ -198,14 +198,14 @@ static bool is_obsolete(const struct attempt *attempt)
 
 static int abort_attempt(struct attempt *attempt, struct sr_err *err)
 {
-    sr_log(SR_LOG_INFO, "image", "not needed any more", "index=%" PRIu64, attempt->index);
+    sr_log(SR_LOG_INFO, "snapshot", "not needed any more", "index=%" PRIu64, attempt->index);
     return sr_err_set(err, SR_CLOSED, "the image is not needed any more");
 }
 
 static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
 {
     struct sr_snapshot_receiver *receiver = attempt->receiver;
-    sr_log(SR_LOG_INFO, "image", "verifying", "bytes=%" PRIu64, attempt->bytes);
+    sr_log(SR_LOG_INFO, "snapshot", "verifying", "bytes=%" PRIu64, attempt->bytes);
     sr_bulk_close(attempt->bulk); /* the sender need not wait for that */
     attempt->bulk = NULL;
     int status = sr_snapshot_writer_finish(attempt->writer, err);

@@ -114,7 +114,7 @@ static int send_begin(struct transfer *transfer, bool resumed, struct sr_err *er
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN;
     envelope.snapshot_begin = &begin;
-    sr_log(SR_LOG_INFO, "image", resumed ? "sending on" : "sending",
+    sr_log(SR_LOG_INFO, "snapshot", resumed ? "sending on" : "sending",
            "member=%016" PRIx64 " index=%" PRIu64 " revision=%" PRId64 " bytes=%" PRIu64
            " at=%" PRIu64,
            transfer->member, info->index, info->revision, info->bytes, transfer->slot->bytes);
@@ -187,7 +187,7 @@ static void log_progress(struct transfer *transfer)
     uint64_t now_ns = sr_clock_monotonic_ns();
     if (now_ns - transfer->logged_ns >= LOG_INTERVAL_NS) {
         transfer->logged_ns = now_ns;
-        sr_log(SR_LOG_INFO, "image", "sending",
+        sr_log(SR_LOG_INFO, "snapshot", "sending",
                "member=%016" PRIx64 " sent_bytes=%" PRIu64 " bytes=%" PRIu64, transfer->member,
                transfer->slot->bytes, transfer->slot->info.bytes);
     }
@@ -253,11 +253,11 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
     int status = run_transfer(&transfer, &err);
     if (status == SR_OK) {
         sr_count(&sender->metrics.snapshots_sent, 1);
-        sr_log(SR_LOG_INFO, "image", "sent", "member=%016" PRIx64 " bytes=%" PRIu64, member,
+        sr_log(SR_LOG_INFO, "snapshot", "sent", "member=%016" PRIx64 " bytes=%" PRIu64, member,
                transfer.slot->bytes);
     } else {
         sr_count(&sender->metrics.failures, 1);
-        sr_log(SR_LOG_WARN, "image", "not sent", "member=%016" PRIx64 " kept=%d reason=\"%s\"",
+        sr_log(SR_LOG_WARN, "snapshot", "not sent", "member=%016" PRIx64 " kept=%d reason=\"%s\"",
                member, transfer.is_disconnected, err.text);
     }
     if (transfer.slot != NULL) {

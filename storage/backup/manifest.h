@@ -40,15 +40,15 @@ bool sr_manifest_is_text_byte(unsigned char before, unsigned char byte);
 
 #define SR_OBJECT_NAME_BYTES_MAX 96
 enum sr_object_type { SR_OBJECT_ARCHIVE, SR_OBJECT_MANIFEST };
-/* CLUSTERID16HEX/snapshots/SEQUENCE10-REVISION.sra or .srm. Incremental backups have "changes"
- * instead of "snapshots", and their last revision. */
+/* CLUSTERID16HEX/full/SEQUENCE10-REVISION.sra or .srm. Incremental backups have "incremental"
+ * instead of "full", and their last revision. */
 void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t sequence,
                     int64_t revision, enum sr_object_type type,
                     char ret_name[SR_OBJECT_NAME_BYTES_MAX]);
-/* The prefix to list: CLUSTERID16HEX/snapshots/ or CLUSTERID16HEX/changes/. */
+/* The prefix to list: CLUSTERID16HEX/full/ or CLUSTERID16HEX/incremental/. */
 void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                       char ret_prefix[SR_OBJECT_NAME_BYTES_MAX]);
-/* CLUSTERID16HEX/proofs/SEQUENCE10.srp */
+/* CLUSTERID16HEX/restore-tests/SEQUENCE10.srp */
 void sr_test_result_name(uint64_t cluster_id, uint64_t sequence,
                          char ret_name[SR_OBJECT_NAME_BYTES_MAX]);
 

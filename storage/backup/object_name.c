@@ -11,7 +11,7 @@
 
 static const char *folder_of(enum sr_archive_kind kind)
 {
-    return kind == SR_ARCHIVE_FULL ? "snapshots" : "changes";
+    return kind == SR_ARCHIVE_FULL ? "full" : "incremental";
 }
 
 void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
@@ -41,7 +41,7 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
                     char ret_name[SR_OBJECT_NAME_BYTES_MAX])
 {
     char *at = put_number(ret_name, cluster_id, 16, 16);
-    at = stpcpy(at, kind == SR_ARCHIVE_FULL ? "/snapshots/" : "/changes/");
+    at = stpcpy(at, kind == SR_ARCHIVE_FULL ? "/full/" : "/incremental/");
     at = put_number(at, sequence, 10, 10);
     *at++ = '-';
     at = put_number(at, revision > 0 ? (uint64_t)revision : 0, 10, 1);
@@ -51,8 +51,8 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
 void sr_test_result_name(uint64_t cluster_id, uint64_t sequence,
                          char ret_name[SR_OBJECT_NAME_BYTES_MAX])
 {
-    (void)snprintf(ret_name, SR_OBJECT_NAME_BYTES_MAX, "%016" PRIx64 "/proofs/%010" PRIu64 ".srp",
-                   cluster_id, sequence);
+    (void)snprintf(ret_name, SR_OBJECT_NAME_BYTES_MAX,
+                   "%016" PRIx64 "/restore-tests/%010" PRIu64 ".srp", cluster_id, sequence);
 }
 
 /* ---- Parsing ---- */
@@ -94,8 +94,8 @@ static inline bool parse_number(const char **at, unsigned base, size_t min_digit
 
 static bool parse_kind(const char **at, enum sr_archive_kind *ret)
 {
-    *ret = parse_literal(at, "/snapshots/") ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL;
-    return *ret == SR_ARCHIVE_FULL || parse_literal(at, "/changes/");
+    *ret = parse_literal(at, "/full/") ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL;
+    return *ret == SR_ARCHIVE_FULL || parse_literal(at, "/incremental/");
 }
 
 static bool parse_type(const char **at, enum sr_object_type *ret)

@@ -92,8 +92,7 @@ static int run_create_request(struct sr_s3_put *put, struct sr_s3_request *reque
         status = s3->acl_rejected ? SR_OK : status;
     }
     if (status == SR_OK && may_be_acl) {
-        sr_log(SR_LOG_WARN, "offsite",
-               "shipped without the right for the bucket's owner to read it",
+        sr_log(SR_LOG_WARN, "backup", "shipped without the right for the bucket's owner to read it",
                "target=%s reason=\"%s\"", s3->base.title, cause.text);
     } else if (status != SR_OK && err != NULL) {
         *err = cause;

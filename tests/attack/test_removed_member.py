@@ -27,7 +27,7 @@ def shipping(tmp_path):
 
 def sealed_for(shipping):
     """The ids of the keys, of the snapshots in their order."""
-    paths = sorted(shipping.target.glob("*/snapshots/*.sra"), key=lambda path: path.name)
+    paths = sorted(shipping.target.glob("*/full/*.sra"), key=lambda path: path.name)
     return [path.read_bytes()[HEADER + 1:HEADER + 9] for path in paths]
 
 
@@ -88,7 +88,7 @@ def test_a_removed_member_cannot_sign_later_backups(shipped, tmp_path):
     after = shipped.wait_shipped()
 
     def manifests():
-        return sorted(shipped.target.glob("*/snapshots/*.srm"))
+        return sorted(shipped.target.glob("*/full/*.srm"))
     wait_for(lambda: len(manifests()) >= 2, "a snapshot by the new key", timeout=120)
     sign_again(gone, manifests()[0], 99, after + 1000)
 

@@ -154,7 +154,7 @@ def test_the_runbook(ruins, record_property):
     assert cluster.get("after", nodes=others) == "1"
     now = fleet.objects()
     assert {name: now.get(name) for name in ruins.objects} == ruins.objects
-    assert any(ruins.part(name, 0) != ruins.cluster_id and ruins.part(name, 1) == "snapshots"
+    assert any(ruins.part(name, 0) != ruins.cluster_id and ruins.part(name, 1) == "full"
                for name in now)
 
 
@@ -179,8 +179,8 @@ def test_all_of_it_is_as_it_was_signed(ruins):
     """Also by somebody else's tool: there are as many objects as are said to be good."""
     said = by_hand(ruins, "verify")
     kinds = [ruins.part(name, 1) for name in ruins.objects if name.endswith(".sra")]
-    assert number_in(r"good +(\d+) snapshots", said) == kinds.count("snapshots") > 0
-    assert number_in(r"changes in (\d+) pieces: ", said) == kinds.count("changes") > 0
+    assert number_in(r"good +(\d+) snapshots", said) == kinds.count("full") > 0
+    assert number_in(r"changes in (\d+) pieces: ", said) == kinds.count("incremental") > 0
 
 
 def test_the_journal_sees_what_is_wrong():

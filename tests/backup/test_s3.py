@@ -22,10 +22,10 @@ def noise(size, seed=1):
 @pytest.mark.parametrize("size", [0, 1, 100_000, 5 * MIB])
 def test_one_request(s3, size):
     content = noise(size)
-    outcome = s3.put("snapshots/0000000001-9.sra", content, part_bytes=5 * MIB)
+    outcome = s3.put("full/0000000001-9.sra", content, part_bytes=5 * MIB)
     assert outcome.status == "OK" and outcome.objects[0].size == size
-    assert s3.stored("snapshots/0000000001-9.sra") == content
-    got, data = s3.get("snapshots/0000000001-9.sra")
+    assert s3.stored("full/0000000001-9.sra") == content
+    got, data = s3.get("full/0000000001-9.sra")
     assert got.status == "OK" and data == content
 
 

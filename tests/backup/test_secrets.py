@@ -156,7 +156,7 @@ def test_nothing_that_was_planted_is_found(planted):
 def test_archives_are_noise(planted):
     archives = {name: sealed(content) for name, content in planted.objects.items()
                 if name.endswith(".sra")}
-    assert {name.split("/")[-2] for name in archives} == {"snapshots", "changes"}
+    assert {name.split("/")[-2] for name in archives} == {"full", "incremental"}
     largest = max(map(len, archives.values()))
     assert largest > planted.value_bytes * 0.4  # half a byte of each is news
     for name, content in archives.items():

@@ -107,7 +107,7 @@ class Shipping:
 
     def objects(self, bucket):
         """Names of the objects of snapshots."""
-        return [key.rpartition("/")[2] for key in self.client.keys(bucket) if "/snapshots/" in key]
+        return [key.rpartition("/")[2] for key in self.client.keys(bucket) if "/full/" in key]
 
 
 @pytest.fixture(scope="module")
@@ -208,7 +208,7 @@ def test_a_snapshot_that_is_cut(ship):
     left = [chance.randrange(1, 5 * MIB) for _ in range(4)]
 
     def plan(request):
-        if "/snapshots/" in request.path and "partNumber=" in request.query and left:
+        if "/full/" in request.path and "partNumber=" in request.query and left:
             return Fault(cut_request_at=left.pop() % request.size)
         return None
     before = ship.failures("network", "snapshot")
@@ -247,7 +247,7 @@ def test_what_need_not_be_kept_goes(ship):
     ship.faults.seen.clear()
     wait_pruned(ship)
     gone = [request.path.rpartition("/")[2] for request in ship.faults.seen
-            if request.method == "DELETE" and "/snapshots/" in request.path]
+            if request.method == "DELETE" and "/full/" in request.path]
     assert [name[-4:] for name in gone] == [".srm", ".sra"]
     assert gone[0][:-4] == gone[1][:-4]
     locked = ship.catalogue("vault")  # each of them is there, and known

@@ -103,7 +103,7 @@ def test_watchdog(site):
                  printf '[Service]\nWatchdogSec=3\n' >short.conf; systemctl daemon-reload
                  systemctl restart strongroom; rm short.conf; systemctl kill -s STOP strongroom""")
     wait_for(lambda: node.unit("Result") == "watchdog", "the watchdog")
-    node.run(f"test ! -e {DATA}/state/suspect; systemctl daemon-reload")
+    node.run(f"test ! -e {DATA}/state/needs-check; systemctl daemon-reload")
     wait_for(lambda: node.unit("ActiveState") == "active", "the restart")
     node.run("strongroom member wait n1", **CLIENT)
 

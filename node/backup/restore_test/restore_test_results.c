@@ -51,7 +51,7 @@ bool restore_test_publish(struct restore_test_job *job,
     }
     if (error != SR_API_NONE && !atomic_load(&tests->stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_CATALOG], 1);
-        sr_log(SR_LOG_WARN, "offsite", "the result of a drill is not taken",
+        sr_log(SR_LOG_WARN, "backup", "the result of a drill is not taken",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, outcome->sequence,
                sr_api_error_text(error));
     }
@@ -94,7 +94,7 @@ static bool import_result(struct restore_test_job *job, const Strongroom__Backup
         return false;
     }
     sr_count(&job->metrics.imported, 1);
-    sr_log(result->success ? SR_LOG_INFO : SR_LOG_ERROR, "offsite",
+    sr_log(result->success ? SR_LOG_INFO : SR_LOG_ERROR, "backup",
            "took over the result of a drill",
            "target=%s sequence=%" PRIu64 " by=\"%s\" good=%s reason=\"%s\"", job->config->name,
            entry->sequence, result->tester, result->success ? "true" : "false", result->reason);
@@ -122,7 +122,7 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupC
         /* A result from before a member was removed has an old key, which that member knows. It was
          * published at that time. */
         bool is_old = !sr_backup_can_decrypt(catalog, entry);
-        sr_log(is_old ? SR_LOG_DEBUG : SR_LOG_WARN, "offsite",
+        sr_log(is_old ? SR_LOG_DEBUG : SR_LOG_WARN, "backup",
                "the result of a drill is not to be believed, ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
                err.text);

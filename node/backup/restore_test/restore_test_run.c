@@ -54,7 +54,7 @@ static void postpone(struct restore_test_job *job, enum sr_restore_test_reason r
 {
     back_off(job);
     sr_count(&job->metrics.failed[reason], 1);
-    sr_log(SR_LOG_WARN, "offsite", "a drill could not be made",
+    sr_log(SR_LOG_WARN, "backup", "a drill could not be made",
            "target=%s sequence=%" PRIu64 " class=%s reason=\"%s\"", job->config->name,
            job->seen_sequence, sr_restore_test_reason_text(reason), text);
 }
@@ -70,7 +70,7 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
         !atomic_load(&job->tests->stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_RESULT_UPLOAD], 1);
-        sr_log(SR_LOG_WARN, "offsite", "the result of a drill cannot be put, ignoring",
+        sr_log(SR_LOG_WARN, "backup", "the result of a drill cannot be put, ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
                err.text);
     }
@@ -95,14 +95,14 @@ static void log_result(struct restore_test_job *job, const struct sr_restore_tes
     sr_count(&job->metrics.fetched_bytes, body->bytes);
     if (body->success) {
         sr_count(&job->metrics.passed, 1);
-        sr_log(SR_LOG_INFO, "offsite", "a drill restored a snapshot",
+        sr_log(SR_LOG_INFO, "backup", "a drill restored a snapshot",
                "target=%s sequence=%" PRIu64 " revision=%" PRId64 " versions=%" PRIu64
                " bytes=%" PRIu64 " duration_ms=%" PRIu64,
                job->config->name, body->sequence, body->revision, result->versions, body->bytes,
                body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0);
     } else {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_BAD], 1);
-        sr_log(SR_LOG_ERROR, "offsite", "a snapshot cannot be restored",
+        sr_log(SR_LOG_ERROR, "backup", "a snapshot cannot be restored",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, body->sequence,
                body->reason);
     }

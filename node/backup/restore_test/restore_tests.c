@@ -251,7 +251,7 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
 static int prepare(struct sr_restore_tests *tests, struct sr_err *err)
 {
     const struct sr_restore_tests_options *options = &tests->options;
-    if (snprintf(tests->path, sizeof(tests->path), "%s/drill", options->data_dir) >=
+    if (snprintf(tests->path, sizeof(tests->path), "%s/restore-test", options->data_dir) >=
         (int)sizeof(tests->path)) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }

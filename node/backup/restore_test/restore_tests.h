@@ -28,7 +28,7 @@ struct sr_restore_tests_options {
     uint64_t cluster_id;
     uint64_t member_id;
     struct sr_store *store;
-    const char *data_dir;        /* tests use the directory "drill" in it */
+    const char *data_dir;        /* tests use the directory "restore-test" in it */
     uint64_t disk_reserve_bytes; /* to keep free */
     bool is_successor;           /* at a reload: the work directory may be in use until the start */
     struct sr_backup_env env;    /* its function `shipped` is not called */

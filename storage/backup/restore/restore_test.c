@@ -170,7 +170,7 @@ static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct 
                               .cluster_id = test_run->cluster_id,
                               .member_id = test_run->member_id,
                               .disk_reserve_bytes = options->disk_reserve_bytes},
-                   .configuration = sr_bytes_of("drill")}, /* no node ever starts with it */
+                   .configuration = sr_bytes_of("restore-test")}, /* no node ever starts with it */
         .stopping = options->stop,
         .progress = on_stage,
         .arg = test_run,

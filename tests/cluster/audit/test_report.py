@@ -101,7 +101,7 @@ def test_who_touched_and_who_failed(there, page):
 def test_the_proven_backup_is_at_the_target(there, page):
     [row] = page["Restore tests"]
     assert page.answers["restores"]["verdict"] == "ok" and row["locked_until"] is None
-    assert row["bytes"] in [path.stat().st_size for path in there.target.glob(f"*/snapshots/*-{row['revision']}.*")]
+    assert row["bytes"] in [path.stat().st_size for path in there.target.glob(f"*/full/*-{row['revision']}.*")]
     assert (round(seconds(row["proven"]) * 1000), row["took_ms"]) in [
         (one["drilled_ms"], one["drill_duration_ms"]) for one in told(there.cluster, "snapshot", "list")[0]]
     assert there.middle < seconds(row["restorable_until"]) < time.time()

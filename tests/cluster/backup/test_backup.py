@@ -68,7 +68,7 @@ def test_a_day_and_the_shipper_killed_during_three(shipping):
     assert [one["revision"] for one in found] == sorted(one["revision"] for one in found)
     listed = {one["sequence"] for one in found}
     assert not listed & set(killed)
-    wait_for(lambda: {int(name.split("-")[0]) for name in there.objects("snapshots")[0]} == listed,
+    wait_for(lambda: {int(name.split("-")[0]) for name in there.objects("full")[0]} == listed,
              "what the killed ones left to be gone")
 
 
@@ -103,7 +103,7 @@ def test_changes_follow_and_are_told_of(shipping):
         return status["changes"].get("revision") == revision and status["lag_revisions"] == 0
 
     wait_for(is_there, "all changes to be shipped")
-    whole, unfinished = there.objects("changes")
+    whole, unfinished = there.objects("incremental")
     assert whole and not unfinished
     for path in there.target.rglob("*"):
         if path.is_file():
@@ -170,7 +170,7 @@ def test_what_need_not_be_kept_goes(shipping):
     listed = [one["sequence"] for one in there.list()]
 
     def are_gone():
-        whole, unfinished = there.objects("snapshots")
+        whole, unfinished = there.objects("full")
         return [int(name.split("-")[0]) for name in whole] == listed and not unfinished
 
     wait_for(are_gone, "the others to be gone from the target")
@@ -196,7 +196,7 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
     said = wait_for(lambda: forget("far").stdout, "far to be forgotten")
     assert json.loads(said) == {"done": "forgotten", "name": "far"}
     assert {one["target"] for one in there.list()} == {"new"}
-    assert len(there.objects("snapshots")[0]) == 2  # what lies there stays
+    assert len(there.objects("full")[0]) == 2  # what lies there stays
 
 
 def wait_metric(there, line):
@@ -259,7 +259,7 @@ def test_deleted_changes_are_told(shipping):
     there.cluster.start()
     there.wait_snapshots(1)
     there.cluster.put("key", "value")
-    for path in wait_for(lambda: list(there.target.glob("*/changes/*.srm")), "changes"):
+    for path in wait_for(lambda: list(there.target.glob("*/incremental/*.srm")), "changes"):
         path.unlink()
     there.wait_snapshots(2)
     wait_metric(there, 'missed_total{target="far",kind="changes"} 1')

@@ -170,7 +170,7 @@ def test_it_goes_on_after_an_interruption(shipped):
                      timeout=60)
     revision = shipped.wait_shipped()
     cluster.strongroom("snapshot", "now")
-    wait_for(lambda: len(list(shipped.target.glob("*/snapshots/*.srm"))) >= 2, "a large snapshot",
+    wait_for(lambda: len(list(shipped.target.glob("*/full/*.srm"))) >= 2, "a large snapshot",
              timeout=120)
     wait_equal(cluster.nodes)
     before = everything(node)
@@ -225,7 +225,7 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
     refused("signed by", "--signed-by", "SHA256:" + "ab" * 32)
     refused("there is nothing of cluster 00000000000000aa", "--cluster", "aa")
     refused("is known to have been shipped", "--known", "1000000")
-    archive = next(iter(shipped.target.glob("*/snapshots/*.sra")))
+    archive = next(iter(shipped.target.glob("*/full/*.sra")))
     good = archive.read_bytes()
     archive.write_bytes(good[:-1])
     refused("truncated: ")
@@ -236,16 +236,16 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
     archive.unlink()
     refused("is not there, although its manifest is")
     archive.write_bytes(good)
-    (shipped.target / "00000000000000aa/snapshots").mkdir(parents=True)
+    (shipped.target / "00000000000000aa/full").mkdir(parents=True)
     for path in archive.parent.iterdir():
-        shutil.copy(path, shipped.target / "00000000000000aa/snapshots" / path.name)
+        shutil.copy(path, shipped.target / "00000000000000aa/full" / path.name)
     refused("there are 2 clusters: say which one is meant")
     refused("foreign: it is of cluster", "--cluster", "00000000000000aa")
     shutil.rmtree(shipped.target / "00000000000000aa")
 
     # What is damaged can be done without, as far as that goes.
     shutil.rmtree(work)  # they were fetched beside the snapshot, and would do
-    newest = sorted(shipped.target.glob("*/changes/*.sra"))[-1]
+    newest = sorted(shipped.target.glob("*/incremental/*.sra"))[-1]
     newest.write_bytes(newest.read_bytes()[:-1])
     refused("--salvage restores what is not damaged")
     work.mkdir(exist_ok=True)
@@ -278,7 +278,7 @@ def test_all_that_is_there_is_verified(shipped):
     assert re.search(r"signed by    SHA256:[0-9a-f]{64}\n", result.stdout)
     result = verify(key=None)
     assert result.returncode == 0 and "nothing was looked into" in result.stdout
-    archive = sorted(shipped.target.glob("*/changes/*.sra"))[0]
+    archive = sorted(shipped.target.glob("*/incremental/*.sra"))[0]
     good = archive.read_bytes()
     archive.write_bytes(good[:-1])
     for key in (shipped.key, None):

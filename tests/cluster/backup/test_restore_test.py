@@ -49,8 +49,8 @@ class Drilling(Shipping):
 
     def flip(self):
         """One bit of the newest snapshot."""
-        whole, _ = self.objects("snapshots")
-        path = next(self.target.glob(f"*/snapshots/{whole[-1]}.sra"))
+        whole, _ = self.objects("full")
+        path = next(self.target.glob(f"*/full/{whole[-1]}.sra"))
         data = bytearray(path.read_bytes())
         data[len(data) // 2] ^= 4
         path.chmod(0o600)
@@ -96,7 +96,7 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
     cluster.strongroom("snapshot", "now")
     first = there.wait_drilled()
     assert first["proven"] and first["drill_failure"] == ""
-    assert len(list(there.target.glob(f"*/proofs/{first['sequence']:010}.srp"))) == 1
+    assert len(list(there.target.glob(f"*/restore-tests/{first['sequence']:010}.srp"))) == 1
     assert f"drill: snapshot {first['sequence']} was restored 20" \
         in cluster.strongroom("snapshot", "status").stdout
     for node in cluster.nodes:  # it is in the record: all of them tell
@@ -108,7 +108,7 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
         assert 'strongroom_offsite_last_drill_good{target="far"} 1\n' in metrics
         assert 'strongroom_offsite_drill_failures_total{target="far",reason="bad"} 0\n' in metrics
         check_alerts(metrics)
-    wait_for(lambda: all(not (node.data_dir / "drill").exists() for node in cluster.nodes),
+    wait_for(lambda: all(not (node.data_dir / "restore-test").exists() for node in cluster.nodes),
              "what was restored to be gone")
     cluster.strongroom("snapshot", "now")  # and the next one
     second = there.wait_drilled()
@@ -160,7 +160,7 @@ def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling)
     there.drill()
     look_again()
     assert there.wait_drilled()["proven"] and Page(cluster).answers["restores"]["verdict"] == "ok"
-    [proven] = there.target.glob("*/snapshots/*.sra")
+    [proven] = there.target.glob("*/full/*.sra")
 
     cluster.strongroom("snapshot", "now")
     there.flip()
@@ -190,7 +190,7 @@ def test_a_machine_with_nothing_but_the_recovery_key(drilling):
     assert findings(there.drill("--no-proof", "-o", "json"))["restored"]["revision"] == revision
     verified = findings(cluster.strongroom("verify", "--from", f"file://{there.target}", "--json"))
     assert verified["verified"]["snapshots"] > 0 and "fault" not in verified
-    assert not list(there.target.glob("*/proofs/*"))
+    assert not list(there.target.glob("*/restore-tests/*"))
     fingerprint = there.command("status", nodes=there.running())["fingerprint"]
     assert f"signed by      {fingerprint}\n" in there.drill("--signed-by", fingerprint).stdout
     proven = there.wait_drilled()  # the cluster took it over
@@ -222,5 +222,5 @@ def test_what_cannot_be_looked_at_is_no_result(drilling):
     there.target.rename(there.target.with_name("away"))
     assert "No such file or directory" in there.drill(code=1).stderr
     there.target.with_name("away").rename(there.target)
-    assert not list(there.target.glob("*/proofs/*"))
+    assert not list(there.target.glob("*/restore-tests/*"))
     assert there.list()[-1]["drilled_ms"] == 0

@@ -124,7 +124,7 @@ def test_check_accepts_what_a_start_accepts_and_changes_nothing(node):
     node.cluster.start()
     node.cluster.put("person/2/a", "v")
     node.kill()
-    change(node, "touch state/suspect state/subjects.99 log/manifest.tmp")
+    change(node, "touch state/needs-check state/subjects.99 log/manifest.tmp")
     before = contents(node)
     result = node.run_once("--check")
     assert result.returncode == 0, result.stderr

@@ -85,7 +85,7 @@ def test_killed_at_any_moment(lagging):
     limit_rate(cluster, 8 << 20)
     follower.start()
     for _ in range(6):
-        wait_for(lambda: 'component=image' in follower.log(), "an image to begin")
+        wait_for(lambda: 'component=snapshot' in follower.log(), "an image to begin")
         time.sleep(random.uniform(0, 1.2))
         if adopted(follower):
             break
@@ -104,7 +104,7 @@ def test_killed_at_any_moment(lagging):
 def wait_sender(cluster, follower):
     """Until a part of an image has come to the follower; who sends it."""
     follower.start()
-    wait_for(lambda: 'component=image' in follower.log(), "an image to begin")
+    wait_for(lambda: 'component=snapshot' in follower.log(), "an image to begin")
     wait_for(lambda: 'msg="up"' in follower.log().rpartition('msg="storage open"')[2], "its admin port")
     wait_for(lambda: metric(follower, "image_received_bytes_total") > 4 << 20,
              "a part of the image")

@@ -10,7 +10,7 @@ from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import there  # noqa: F401
 from harness.erasure.investigator import Investigator, u32
 
-STATE_HASH_AT = {"snapshots": 69, "changes": 70}  # in the first chunk (docs/formats/archive.md)
+STATE_HASH_AT = {"full": 69, "incremental": 70}  # in the first chunk (docs/formats/archive.md)
 
 
 def start_alone(there):  # noqa: F811

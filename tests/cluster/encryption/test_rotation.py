@@ -111,7 +111,7 @@ def test_all_keys_change_under_load(three, record_property):
         assert list(search.data_keys(node)) == [2] and log_keys(node) == {2}
         with pytest.raises(InvalidTag):
             search.data_keys(node, needles["master"])
-        assert not (node.data_dir / "reseal").exists()
+        assert not (node.data_dir / "reencrypt").exists()
         assert "needs an image" not in node.log()
     assert_whole(three, records, load)
     assert len(audited.verify(three)) == 3
@@ -152,7 +152,7 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     three.put("new", "key", nodes=[node])
     assert log_keys(node) == {1, 2}
 
-    wait_for((node.data_dir / "reseal" / "state" / "data.mdb").exists, "the copy to begin")
+    wait_for((node.data_dir / "reencrypt" / "state" / "data.mdb").exists, "the copy to begin")
     node.kill()
     node.start()
     wait_for(lambda: "cannot spare" in former(node).get("obstacle", ""), "the node to wait")

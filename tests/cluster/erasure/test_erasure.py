@@ -57,7 +57,7 @@ def live_a_year(there, count):
         revision = answer.header.revision
         states[revision] = records(node)
         there.cluster.strongroom("snapshot", "now")
-        wait_for(lambda: list(there.target.glob(f"*/snapshots/*-{revision}.srm")), "its backup")
+        wait_for(lambda: list(there.target.glob(f"*/full/*-{revision}.srm")), "its backup")
     return states
 
 

@@ -219,7 +219,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
         return not status(node).readable_backups
     wait_for(have_expired, "the old backups to expire")
     assert "recovery key" not in verdict()
-    wait_for(lambda: not list(there.target.glob(f"*/snapshots/*-{old}.sra")), "their removal")
+    wait_for(lambda: not list(there.target.glob(f"*/full/*-{old}.sra")), "their removal")
     assert not Investigator(there.key).read_target(there.target).finds(needles)
 
 

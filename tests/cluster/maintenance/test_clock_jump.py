@@ -108,7 +108,7 @@ def test_backups_survive_a_jump(node):
 
     first = wait_for(listed, "the first backup")[-1]
     set_clock(node, noon_s + JUMP_S)
-    for path in target.glob("*/snapshots/*"):  # a local target has the same wrong clock
+    for path in target.glob("*/full/*"):  # a local target has the same wrong clock
         os.utime(path, (time.time() + noon_s + JUMP_S + 600,) * 2)
     back_up()
     assert first in listed()

@@ -82,7 +82,7 @@ def test_targets_schedules_and_recovery_keys(node):
     cluster = node.cluster
 
     def shipped(name):
-        return len(list((node.dir / name).glob("*/snapshots/*.srm")))
+        return len(list((node.dir / name).glob("*/full/*.srm")))
 
     assert reload(node, offsite(node, "a"))["changed"] == ["offsite"]
     wait_for(lambda: shipped("a"), "a first backup")

@@ -72,7 +72,7 @@ def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
 
 def test_damage_that_nobody_reads_ends_the_node_for_good(node):
     path = node.data_dir / "state" / "data.mdb"
-    mark = node.data_dir / "state" / "suspect"
+    mark = node.data_dir / "state" / "needs-check"
 
     def flip():  # in one of the large values
         with open(path, "r+b") as file:

@@ -183,7 +183,7 @@ static void what_is_signed_is_read_again(void **state)
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     sr_fingerprint(world.secret->public_key, fingerprint);
     struct sr_manifest_expect all = {
-        .name = "1234abcd00000001/snapshots/0000000007-70.srm",
+        .name = "1234abcd00000001/full/0000000007-70.srm",
         .cluster_id = CLUSTER,
         .target = "elsewhere",
         .public_key = world.secret->public_key,
@@ -200,7 +200,7 @@ static void what_is_signed_is_read_again(void **state)
     const Strongroom__Manifest *said = manifest->body;
     assert_memory_equal(manifest->sha256, second.sha256, 32);
     assert_memory_equal(manifest->public_key, world.secret->public_key, 32);
-    assert_string_equal(said->object, "1234abcd00000001/snapshots/0000000007-70.sra");
+    assert_string_equal(said->object, "1234abcd00000001/full/0000000007-70.sra");
     assert_string_equal(said->cluster_name, "ward");
     assert_string_equal(said->region, "eu-north-1");
     assert_int_equal(said->previous->sequence, 4);
@@ -227,7 +227,7 @@ static void what_others_signed_is_read(void **state)
     uint8_t bytes[1024];
     struct sr_manifest *manifest = NULL;
     struct sr_err err = {0};
-    struct sr_manifest_expect expect = {.name = "0000000000000001/snapshots/0000000005-50.srm"};
+    struct sr_manifest_expect expect = {.name = "0000000000000001/full/0000000005-50.srm"};
     FILE *file = fopen(CORPUS "/file", "rb");
     assert_non_null(file);
     size_t size = fread(bytes, 1, sizeof(bytes), file);
@@ -350,10 +350,10 @@ static void a_swapped_one_is_refused(void **state)
     struct file file = full_of(4, NULL);
     struct file other = full_of(5, &file);
     struct sr_err err = {0};
-    struct sr_manifest_expect expect = {.name = "1234abcd00000001/snapshots/0000000003-40.srm"};
+    struct sr_manifest_expect expect = {.name = "1234abcd00000001/full/0000000003-40.srm"};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
-    assert_text(err, "swapped: it is 1234abcd00000001/snapshots/0000000004-40.srm, put in the");
-    expect.name = "1234abcd00000001/changes/0000000004-40.srm";
+    assert_text(err, "swapped: it is 1234abcd00000001/full/0000000004-40.srm, put in the");
+    expect.name = "1234abcd00000001/incremental/0000000004-40.srm";
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "swapped: ");
     expect = (struct sr_manifest_expect){.sha256 = other.sha256};
@@ -368,9 +368,9 @@ static void a_stale_one_is_refused(void **state)
     (void)state;
     struct file file = full_of(4, NULL);
     struct sr_err err = {0};
-    struct sr_manifest_expect expect = {.name = "1234abcd00000001/snapshots/0000000009-90.srm"};
+    struct sr_manifest_expect expect = {.name = "1234abcd00000001/full/0000000009-90.srm"};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
-    assert_text(err, "stale: it is the older 1234abcd00000001/snapshots/0000000004-40.srm, put in");
+    assert_text(err, "stale: it is the older 1234abcd00000001/full/0000000004-40.srm, put in");
     expect = (struct sr_manifest_expect){.sequence_min = 5};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "stale: its sequence is 4, and 5 is known to exist");
@@ -398,7 +398,7 @@ static void an_impossible_one_is_refused(void **state)
 {
     (void)state;
     static char blank[] = "a b";
-    static char wrong_name[] = "1234abcd00000001/snapshots/0000000005-40.sra";
+    static char wrong_name[] = "1234abcd00000001/full/0000000005-40.sra";
     /* Terminals obey it: U+009B, as UTF-8 and as one byte. */
     static char control[] = "ward \xc2\x9b"
                             "31m";
@@ -518,7 +518,7 @@ static void an_archive_must_be_its_own(void **state)
     good(sr_manifest_check_info(manifest, &info, &err), &err);
     info.header.id[3] ^= 1;
     assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REJECTED);
-    assert_text(err, "swapped: 1234abcd00000001/snapshots/0000000007-70.sra is not the archive of "
+    assert_text(err, "swapped: 1234abcd00000001/full/0000000007-70.sra is not the archive of "
                      "its manifest: it has another id");
     info = world.info;
     info.header.cluster_id++;
@@ -543,7 +543,7 @@ static void an_archive_must_be_its_own(void **state)
     memcpy(sha256, world.digests.sha256, 32);
     good(sr_manifest_check_object(manifest, size, sha256, &err), &err);
     assert_int_equal(sr_manifest_check_object(manifest, size - 1, sha256, &err), SR_CORRUPT);
-    assert_text(err, "truncated: 1234abcd00000001/snapshots/0000000007-70.sra has 16777220 bytes, "
+    assert_text(err, "truncated: 1234abcd00000001/full/0000000007-70.sra has 16777220 bytes, "
                      "its manifest says 16777221");
     assert_int_equal(sr_manifest_check_object(manifest, size + 1, sha256, &err), SR_CORRUPT);
     assert_text(err, "edited: ");
@@ -562,7 +562,7 @@ static void names_are_exact(void **state)
     struct sr_object_parts parts;
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_name(CLUSTER, SR_ARCHIVE_INCREMENTAL, 12, 345, SR_OBJECT_ARCHIVE, name);
-    assert_string_equal(name, "1234abcd00000001/changes/0000000012-345.sra");
+    assert_string_equal(name, "1234abcd00000001/incremental/0000000012-345.sra");
     assert_true(sr_object_parse(name, &parts));
     assert_true(parts.cluster_id == CLUSTER && parts.kind == SR_ARCHIVE_INCREMENTAL &&
                 parts.type == SR_OBJECT_ARCHIVE && parts.sequence == 12 && parts.revision == 345);
@@ -572,27 +572,27 @@ static void names_are_exact(void **state)
                 parts.type == SR_OBJECT_MANIFEST && parts.sequence == 9999999999 &&
                 parts.revision == INT64_MAX);
     sr_object_prefix(CLUSTER, SR_ARCHIVE_FULL, name);
-    assert_string_equal(name, "1234abcd00000001/snapshots/");
+    assert_string_equal(name, "1234abcd00000001/full/");
     sr_test_result_name(1, 7, name);
-    assert_string_equal(name, "0000000000000001/proofs/0000000007.srp");
+    assert_string_equal(name, "0000000000000001/restore-tests/0000000007.srp");
     const char *bad[] = {"",
                          "x",
-                         "1234abcd00000001/changes/12-345.sra",
-                         "1234abcd00000001/changes/0000000012-345.srx",
-                         "1234abcd00000001/changes/0000000012-0345.sra",
-                         "1234ABCD00000001/changes/0000000012-345.sra",
+                         "1234abcd00000001/incremental/12-345.sra",
+                         "1234abcd00000001/incremental/0000000012-345.srx",
+                         "1234abcd00000001/incremental/0000000012-0345.sra",
+                         "1234ABCD00000001/incremental/0000000012-345.sra",
                          "1234abcd00000001/change/0000000012-345.sra",
-                         "1234abcd00000001/changes/0000000000-345.sra",
-                         "1234abcd00000001/changes/0000000012-0.sra",
-                         "1234abcd00000001/changes/0000000012--5.sra",
-                         "1234abcd00000001/changes/0000000012-.sra",
-                         "1234abcd00000001/changes/0000000012-9223372036854775808.sra",
-                         "1234abcd00000001/changes/0000000012-18446744073709551617.sra",
-                         "1234abcd00000001/changes/10000000012-345.sra",
-                         "1234abcd/changes/0000000012-345.sra",
-                         "1234abcd00000001/changes/0000000012-345.sra.part",
-                         "../1234abcd00000001/changes/0000000012-345.sra",
-                         "1234abcd00000001/proofs/0000000012.srp"};
+                         "1234abcd00000001/incremental/0000000000-345.sra",
+                         "1234abcd00000001/incremental/0000000012-0.sra",
+                         "1234abcd00000001/incremental/0000000012--5.sra",
+                         "1234abcd00000001/incremental/0000000012-.sra",
+                         "1234abcd00000001/incremental/0000000012-9223372036854775808.sra",
+                         "1234abcd00000001/incremental/0000000012-18446744073709551617.sra",
+                         "1234abcd00000001/incremental/10000000012-345.sra",
+                         "1234abcd/incremental/0000000012-345.sra",
+                         "1234abcd00000001/incremental/0000000012-345.sra.part",
+                         "../1234abcd00000001/incremental/0000000012-345.sra",
+                         "1234abcd00000001/restore-tests/0000000012.srp"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         assert_false(sr_object_parse(bad[i], &parts));
     }

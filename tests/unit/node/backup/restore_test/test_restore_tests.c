@@ -450,7 +450,7 @@ static void test_what_a_crash_left_is_removed(void **state)
     char command[600];
     (void)state;
     (void)snprintf(command, sizeof(command),
-                   "mkdir -p '%s/drill/state' && echo x > '%s/drill/state/data.mdb'",
+                   "mkdir -p '%s/restore-test/state' && echo x > '%s/restore-test/state/data.mdb'",
                    drills->data_dir, drills->data_dir);
     assert_int_equal(system(command), 0);
     assert_true(has_scratch(drills));

@@ -159,7 +159,7 @@ static void test_several_clusters(void **state)
     (void)state;
     shipped_path(world, "00000000000000aa", path);
     assert_int_equal(mkdir(path, 0700), 0);
-    shipped_path(world, "00000000000000aa/snapshots", path);
+    shipped_path(world, "00000000000000aa/full", path);
     assert_int_equal(mkdir(path, 0700), 0);
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     (void)snprintf(copy, sizeof(copy), "00000000000000aa%s", strchr(name, '/'));
