@@ -46,14 +46,14 @@ groups:
           summary: A member cannot be scraped.
           description: "{{ $labels.member }} of {{ $labels.cluster }} is up, but cannot be scraped."
           runbook_url: "docs/operations/alerts.md#strongroommembernotscraped"
-      - alert: StrongroomMemberBehind
+      - alert: StrongroomMemberLagging
         expr: max by (cluster, cluster_id, member) ((strongroom_member_lag_entries and strongroom_member_up == 1 and strongroom_member_caught_up == 0) * on (job, instance) group_left (cluster, cluster_id) strongroom:leader)
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: A member is behind.
           description: "{{ $labels.member }} of {{ $labels.cluster }} lacks {{ $value }} entries."
-          runbook_url: "docs/operations/alerts.md#strongroommemberbehind"
+          runbook_url: "docs/operations/alerts.md#strongroommemberlagging"
       - alert: StrongroomLeaderChanges
         expr: max by (cluster, cluster_id) (increase(strongroom_leader_changes_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 10
         labels: {severity: warning}
@@ -61,13 +61,13 @@ groups:
           summary: The leader changes often.
           description: "The leader of {{ $labels.cluster }} changed more than 10 times in 10 minutes."
           runbook_url: "docs/operations/alerts.md#strongroomleaderchanges"
-      - alert: StrongroomReplicasDiffer
-        expr: max by (cluster, cluster_id) ((strongroom_cluster_alarms{alarm="CORRUPT"} > 0 or increase(strongroom_replica_unclear_total[1h]) > 0) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info)
+      - alert: StrongroomReplicasDiverged
+        expr: max by (cluster, cluster_id) ((strongroom_cluster_alarms{alarm="CORRUPT"} > 0 or increase(strongroom_consistency_check_inconclusive_total[1h]) > 0) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info)
         labels: {severity: critical}
         annotations:
           summary: Replicas differ.
           description: "The members of {{ $labels.cluster }} do not have the same records."
-          runbook_url: "docs/operations/alerts.md#strongroomreplicasdiffer"
+          runbook_url: "docs/operations/alerts.md#strongroomreplicasdiverged"
       - alert: StrongroomFailedLogins
         expr: sum by (cluster, cluster_id) (increase(strongroom_logins_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 20
         labels: {severity: warning}
@@ -75,120 +75,120 @@ groups:
           summary: Many logins fail.
           description: "{{ $labels.cluster }} refused {{ $value | humanize }} logins in 5 minutes."
           runbook_url: "docs/operations/alerts.md#strongroomfailedlogins"
-  - name: strongroom-offsite
+  - name: strongroom-backups
     rules:
-      - record: strongroom:speaker
+      - record: strongroom:node_with_leader
         expr: strongroom_node_info and on (job, instance) (strongroom_has_leader == 1)
-      - alert: StrongroomSnapshotOverdue
+      - alert: StrongroomFullBackupOverdue
         # Five a day are 4.8 hours apart: this is one that failed, and the next one as well.
-        expr: min by (cluster, cluster_id, target) (strongroom_offsite_age_seconds{kind="snapshot"} * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 36000
+        expr: time() - (max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type="full"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) != 0) > 36000
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: A snapshot is overdue.
           description: "No snapshot of {{ $labels.cluster }} has reached {{ $labels.target }} for {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomsnapshotoverdue"
-      - alert: StrongroomSnapshotNever
-        expr: max by (cluster, cluster_id, target) (strongroom_offsite_last_success_timestamp_seconds{kind="snapshot"} * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) == 0
+          runbook_url: "docs/operations/alerts.md#strongroomfullbackupoverdue"
+      - alert: StrongroomNoFullBackup
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type="full"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) == 0
         for: 30m
         labels: {severity: critical}
         annotations:
           summary: A target has no snapshot.
           description: "No snapshot of {{ $labels.cluster }} has ever reached {{ $labels.target }}."
-          runbook_url: "docs/operations/alerts.md#strongroomsnapshotnever"
-      - alert: StrongroomOffsiteLag
+          runbook_url: "docs/operations/alerts.md#strongroomnofullbackup"
+      - alert: StrongroomBackupLag
         # The most that any of them says: who is behind itself says too little.
-        expr: max by (cluster, cluster_id, target) (strongroom_offsite_lag_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 300
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_lag_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 300
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: Changes are not shipped.
           description: "{{ $labels.target }} lacks what was written to {{ $labels.cluster }} in the last {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomoffsitelag"
-      - alert: StrongroomOffsiteFailures
-        expr: sum by (cluster, cluster_id, member, target, kind, reason) (increase(strongroom_offsite_failures_total[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 5
+          runbook_url: "docs/operations/alerts.md#strongroombackuplag"
+      - alert: StrongroomBackupFailures
+        expr: sum by (cluster, cluster_id, member, target, type, reason) (increase(strongroom_backup_failures_total[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 5
         labels: {severity: warning}
         annotations:
           summary: Shipping fails often.
-          description: "Shipping {{ $labels.kind }} from {{ $labels.member }} of {{ $labels.cluster }} to {{ $labels.target }} fails: {{ $labels.reason }}."
-          runbook_url: "docs/operations/alerts.md#strongroomoffsitefailures"
-      - alert: StrongroomOffsiteRefused
-        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_offsite_failures_total{reason=~"refused|full|not_found"}[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
+          description: "Shipping {{ $labels.type }} from {{ $labels.member }} of {{ $labels.cluster }} to {{ $labels.target }} fails: {{ $labels.reason }}."
+          runbook_url: "docs/operations/alerts.md#strongroombackupfailures"
+      - alert: StrongroomBackupRejected
+        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_failures_total{reason=~"rejected|full|not_found"}[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
         labels: {severity: critical}
         annotations:
           summary: A target refuses backups.
           description: "{{ $labels.target }} refuses what {{ $labels.member }} of {{ $labels.cluster }} ships: a person has to act."
-          runbook_url: "docs/operations/alerts.md#strongroomoffsiterefused"
-      - alert: StrongroomSnapshotBad
-        expr: min by (cluster, cluster_id, target) (strongroom_offsite_last_drill_good * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) == 0
+          runbook_url: "docs/operations/alerts.md#strongroombackuprejected"
+      - alert: StrongroomRestoreTestFailed
+        expr: min by (cluster, cluster_id, target) (strongroom_restore_test_last_successful * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) == 0
         labels: {severity: critical}
         annotations:
           summary: A snapshot cannot be restored.
           description: "The last snapshot of {{ $labels.cluster }} at {{ $labels.target }} that a drill looked at cannot be restored."
-          runbook_url: "docs/operations/alerts.md#strongroomsnapshotbad"
-      - alert: StrongroomSnapshotsMissing
-        expr: max by (cluster, cluster_id, target) (strongroom_offsite_missing_snapshots * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 0
+          runbook_url: "docs/operations/alerts.md#strongroomrestoretestfailed"
+      - alert: StrongroomFullBackupsMissing
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_full_missing * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
         labels: {severity: critical}
         annotations:
           summary: Snapshots have disappeared.
           description: "{{ $value }} snapshots are not at {{ $labels.target }} any more."
-          runbook_url: "docs/operations/alerts.md#strongroomsnapshotsmissing"
-      - alert: StrongroomChangesMissing
-        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_offsite_missed_total{kind="changes"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
+          runbook_url: "docs/operations/alerts.md#strongroomfullbackupsmissing"
+      - alert: StrongroomIncrementalBackupsMissing
+        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_missing_detected_total{type="incremental"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
         labels: {severity: critical}
         annotations:
           summary: Shipped changes have disappeared.
           description: "{{ $labels.member }} of {{ $labels.cluster }} found changes gone from {{ $labels.target }}."
-          runbook_url: "docs/operations/alerts.md#strongroomchangesmissing"
-      - alert: StrongroomDrillFailures
-        expr: sum by (cluster, cluster_id, member, target, reason) (increase(strongroom_offsite_drill_failures_total{reason!="bad"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 3
+          runbook_url: "docs/operations/alerts.md#strongroomincrementalbackupsmissing"
+      - alert: StrongroomRestoreTestErrors
+        expr: sum by (cluster, cluster_id, member, target, reason) (increase(strongroom_restore_test_failures_total{reason!="bad"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 3
         labels: {severity: warning}
         annotations:
           summary: Restore drills cannot run.
           description: "{{ $labels.member }} of {{ $labels.cluster }} cannot drill snapshots of {{ $labels.target }}: {{ $labels.reason }}."
-          runbook_url: "docs/operations/alerts.md#strongroomdrillfailures"
-      - alert: StrongroomRestoreUnproven
-        expr: time() - max by (cluster, cluster_id, target) (strongroom_offsite_last_proven_restore_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 86400
+          runbook_url: "docs/operations/alerts.md#strongroomrestoretesterrors"
+      - alert: StrongroomRestoreTestOverdue
+        expr: time() - max by (cluster, cluster_id, target) (strongroom_restore_test_last_success_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 86400
         for: 30m
         labels: {severity: critical}
         annotations:
           summary: No restore was proven for a day.
           description: "No snapshot of {{ $labels.cluster }} at {{ $labels.target }} was restored by a drill for a day."
-          runbook_url: "docs/operations/alerts.md#strongroomrestoreunproven"
-      - alert: StrongroomSnapshotsUnproven
-        expr: max by (cluster, cluster_id, target) (strongroom_offsite_unproven_snapshots * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 10
+          runbook_url: "docs/operations/alerts.md#strongroomrestoretestoverdue"
+      - alert: StrongroomFullBackupsUntested
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_full_untested * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 10
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: Many snapshots are unproven.
           description: "{{ $value }} snapshots of {{ $labels.cluster }} at {{ $labels.target }} have not been restored by a drill."
-          runbook_url: "docs/operations/alerts.md#strongroomsnapshotsunproven"
-      - alert: StrongroomDrillSlow
-        expr: max by (cluster, cluster_id, target) (strongroom_offsite_drill_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 3600
+          runbook_url: "docs/operations/alerts.md#strongroomfullbackupsuntested"
+      - alert: StrongroomRestoreTestSlow
+        expr: max by (cluster, cluster_id, target) (strongroom_restore_test_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 3600
         labels: {severity: warning}
         annotations:
           summary: A restore is slow.
           description: "Restoring a snapshot of {{ $labels.cluster }} at {{ $labels.target }} takes {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomdrillslow"
+          runbook_url: "docs/operations/alerts.md#strongroomrestoretestslow"
   - name: strongroom-nodes
     rules:
-      - alert: StrongroomLogUnread
+      - alert: StrongroomLogLinesDropped
         expr: increase(strongroom_log_lines_dropped_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         labels: {severity: warning}
         annotations:
           summary: Log lines are dropped.
           description: "Nobody reads the log of {{ $labels.member }} of {{ $labels.cluster }}: lines are dropped."
-          runbook_url: "docs/operations/alerts.md#strongroomlogunread"
-      - alert: StrongroomLogContradicted
-        expr: increase(strongroom_log_contradictions_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+          runbook_url: "docs/operations/alerts.md#strongroomloglinesdropped"
+      - alert: StrongroomRaftLogConflict
+        expr: increase(strongroom_raft_log_conflicts_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         labels: {severity: critical}
         annotations:
           summary: Members disagree about a committed entry.
           description: "A member had a committed entry otherwise than {{ $labels.member }} of {{ $labels.cluster }}: its log says which."
-          runbook_url: "docs/operations/alerts.md#strongroomlogcontradicted"
+          runbook_url: "docs/operations/alerts.md#strongroomraftlogconflict"
       # These three counters can rise before the first scrape after a start.
       - alert: StrongroomRollbackDetected
-        expr: (strongroom_set_backs_total > 0 and (increase(strongroom_set_backs_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        expr: (strongroom_rollbacks_detected_total > 0 and (increase(strongroom_rollbacks_detected_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical}
         annotations:
           summary: A data directory was rolled back.
@@ -208,29 +208,29 @@ groups:
           summary: A skipped voter returned with entries that the cluster discards.
           description: "{{ $labels.member }} of {{ $labels.cluster }} had skipped that voter. If its disk was rolled back, acknowledged writes are lost."
           runbook_url: "docs/operations/alerts.md#strongroomrollbackcheckconflict"
-      - alert: StrongroomDiskDoesNotAnswer
-        expr: strongroom_log_disk_waits_seconds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 10
+      - alert: StrongroomDiskStalled
+        expr: strongroom_raft_log_stall_seconds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 10
         labels: {severity: critical}
         annotations:
           summary: A disk does not answer.
           description: "The disk of {{ $labels.member }} of {{ $labels.cluster }} has not answered for {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomdiskdoesnotanswer"
-      - alert: StrongroomAuditLacking
-        expr: strongroom_audit_policy_lacking * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+          runbook_url: "docs/operations/alerts.md#strongroomdiskstalled"
+      - alert: StrongroomAuditPolicyIncomplete
+        expr: strongroom_audit_policy_incomplete * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: The audit records less than is configured.
           description: "{{ $labels.member }} of {{ $labels.cluster }} serves calls that its configuration wants recorded, and they are not."
-          runbook_url: "docs/operations/alerts.md#strongroomauditlacking"
-      - alert: StrongroomAuditSwitchedOff
+          runbook_url: "docs/operations/alerts.md#strongroomauditpolicyincomplete"
+      - alert: StrongroomAuditDisabled
         expr: (max_over_time(strongroom_audit_enabled[1d]) - strongroom_audit_enabled) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: The audit was switched off.
           description: "{{ $labels.member }} of {{ $labels.cluster }} kept an audit log within the last day, and keeps none now."
-          runbook_url: "docs/operations/alerts.md#strongroomauditswitchedoff"
+          runbook_url: "docs/operations/alerts.md#strongroomauditdisabled"
       - alert: StrongroomErasureBurst
         expr: max by (cluster, cluster_id) (increase(strongroom_erasure_requests_total[1h]) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 10
         labels: {severity: critical}
@@ -245,14 +245,14 @@ groups:
           summary: Many erasures are in their grace period.
           description: "{{ $labels.cluster }} will destroy the keys of {{ $value }} subjects."
           runbook_url: "docs/operations/alerts.md#strongroommanysubjectshidden"
-      - alert: StrongroomErasureOpen
+      - alert: StrongroomErasurePending
         expr: max by (cluster, cluster_id) (strongroom_erasures_pending * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1d
         labels: {severity: warning}
         annotations:
           summary: An erasure is not complete.
           description: "{{ $labels.cluster }} has had open erasures for a day."
-          runbook_url: "docs/operations/alerts.md#strongroomerasureopen"
+          runbook_url: "docs/operations/alerts.md#strongroomerasurepending"
       - alert: StrongroomErasureBlocked
         expr: max by (cluster, cluster_id) (strongroom_erasure_blocked_targets * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1h
@@ -277,27 +277,27 @@ groups:
           summary: Data has not been checked.
           description: "{{ $labels.member }} of {{ $labels.cluster }} has not checked all of its data for a week, or never."
           runbook_url: "docs/operations/alerts.md#strongroomscruboverdue"
-      - alert: StrongroomCertificateEnds
+      - alert: StrongroomCertificateExpiring
         expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 30 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: warning}
         annotations:
           summary: A certificate is due for renewal.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomcertificateends"
-      - alert: StrongroomCertificateEndsNow
+          runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiring"
+      - alert: StrongroomCertificateExpiryImminent
         expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 8, 7 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical}
         annotations:
           summary: A certificate is about to expire.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
-          runbook_url: "docs/operations/alerts.md#strongroomcertificateendsnow"
-      - alert: StrongroomRevocationListEnds
+          runbook_url: "docs/operations/alerts.md#strongroomcertificateexpiryimminent"
+      - alert: StrongroomRevocationListExpiring
         expr: (strongroom_certificate_expiration_timestamp_seconds{certificate="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 2 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical}
         annotations:
           summary: A revocation list is about to expire.
           description: "{{ $labels.member }} of {{ $labels.cluster }} needs a new list for its {{ $labels.port }} port."
-          runbook_url: "docs/operations/alerts.md#strongroomrevocationlistends"
+          runbook_url: "docs/operations/alerts.md#strongroomrevocationlistexpiring"
       - alert: StrongroomCertificateCheckFailed
         expr: strongroom_certificate_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         for: 10m
@@ -336,23 +336,23 @@ groups:
           summary: A node does not trust its wall clock.
           description: "The clock of {{ $labels.member }} of {{ $labels.cluster }} jumped by over an hour, or the node was down that long."
           runbook_url: "docs/operations/alerts.md#strongroomclockjumped"
-      - alert: StrongroomReloadRefused
-        expr: strongroom_reload_refused * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+      - alert: StrongroomReloadRejected
+        expr: strongroom_reload_rejected * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: warning}
         annotations:
           summary: A node has refused its new configuration.
           description: "{{ $labels.member }} of {{ $labels.cluster }} runs with the old one."
-          runbook_url: "docs/operations/alerts.md#strongroomreloadrefused"
-      - alert: StrongroomFloodOfConnections
+          runbook_url: "docs/operations/alerts.md#strongroomreloadrejected"
+      - alert: StrongroomConnectionFlood
         expr: sum by (cluster, cluster_id, member) (rate(strongroom_client_handshakes_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 50
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The client port is flooded.
           description: "{{ $value }} connections a second without a certificate reach {{ $labels.member }} of {{ $labels.cluster }}."
-          runbook_url: "docs/operations/alerts.md#strongroomfloodofconnections"
+          runbook_url: "docs/operations/alerts.md#strongroomconnectionflood"
       - alert: StrongroomSlowSyncs
-        expr: histogram_quantile(0.99, rate(strongroom_log_fsync_duration_seconds_bucket[2m])) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.25
+        expr: histogram_quantile(0.99, rate(strongroom_raft_log_fsync_duration_seconds_bucket[2m])) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.25
         for: 3m
         labels: {severity: critical}
         annotations:
@@ -406,11 +406,11 @@ groups:
           summary: The audit log is close to its size budget.
           description: "The audit log on {{ $labels.member }} of {{ $labels.cluster }} takes {{ $value | humanizePercentage }} of its budget."
           runbook_url: "docs/operations/alerts.md#strongroomauditbudget"
-      - alert: StrongroomDescriptorsShort
+      - alert: StrongroomFileDescriptorsLow
         expr: process_open_fds / process_max_fds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: File descriptors are short.
           description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its file descriptors."
-          runbook_url: "docs/operations/alerts.md#strongroomdescriptorsshort"
+          runbook_url: "docs/operations/alerts.md#strongroomfiledescriptorslow"

@@ -21,7 +21,7 @@ static void add_labels(struct sr_buf *labels, const struct sr_backup_target *tar
                        enum sr_archive_kind kind)
 {
     sr_labels_add(labels, "target", target->name);
-    sr_labels_add(labels, "kind", kind == SR_ARCHIVE_FULL ? "snapshot" : "changes");
+    sr_labels_add(labels, "type", kind == SR_ARCHIVE_FULL ? "full" : "incremental");
 }
 
 /* The value of a metric for one target and kind. False: it has none. */
@@ -59,17 +59,6 @@ static bool last_success(const struct sr_backup_page *backup, const struct sr_ba
     const Strongroom__BackupChain *chain = chain_of(backup, target, kind);
     *ret = chain == NULL ? 0 : (double)chain->finished_ms / 1000;
     return true;
-}
-
-static bool age(const struct sr_backup_page *backup, const struct sr_backup_target *target,
-                enum sr_archive_kind kind, double *ret)
-{
-    const Strongroom__BackupChain *chain = chain_of(backup, target, kind);
-    bool known = chain != NULL && chain->finished_ms > 0;
-    *ret = known && backup->now_ms > chain->finished_ms
-               ? (double)(backup->now_ms - chain->finished_ms) / 1000
-               : 0;
-    return known;
 }
 
 static bool bytes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
@@ -219,39 +208,37 @@ static const struct {
     enum sr_family_kind family;
     job_value value;
 } job_families[] = {
-    {"offsite_last_success_timestamp_seconds", "When something was last shipped; 0: never.",
+    {"backup_last_success_timestamp_seconds", "When something was last shipped; 0: never.",
      SR_FAMILY_GAUGE, last_success},
-    {"offsite_age_seconds", "How long ago something was last shipped.", SR_FAMILY_GAUGE, age},
-    {"offsite_last_bytes", "Size of the last archive.", SR_FAMILY_GAUGE, bytes},
-    {"offsite_last_duration_seconds", "How long it took to ship the last archive.", SR_FAMILY_GAUGE,
+    {"backup_last_size_bytes", "Size of the last archive.", SR_FAMILY_GAUGE, bytes},
+    {"backup_last_duration_seconds", "How long it took to ship the last archive.", SR_FAMILY_GAUGE,
      duration},
-    {"offsite_shipping", "Whether this node is shipping now.", SR_FAMILY_GAUGE, in_progress},
-    {"offsite_shipped_total", "Archives that this node shipped.", SR_FAMILY_COUNTER, completed},
-    {"offsite_shipped_bytes_total", "Bytes that this node shipped.", SR_FAMILY_COUNTER,
+    {"backup_in_progress", "Whether this node is shipping now.", SR_FAMILY_GAUGE, in_progress},
+    {"backup_completed_total", "Archives that this node shipped.", SR_FAMILY_COUNTER, completed},
+    {"backup_uploaded_bytes_total", "Bytes that this node shipped.", SR_FAMILY_COUNTER,
      uploaded_bytes},
-    {"offsite_takeovers_total", "Shipments taken over from members that were gone.",
+    {"backup_takeovers_total", "Shipments taken over from members that were gone.",
      SR_FAMILY_COUNTER, takeovers},
-    {"offsite_lag_seconds", "Age of the oldest change that is not at the target yet; 0: all are.",
+    {"backup_lag_seconds", "Age of the oldest change that is not at the target yet; 0: all are.",
      SR_FAMILY_GAUGE, lag_seconds},
-    {"offsite_lag_revisions", "Revisions that are not at the target yet.", SR_FAMILY_GAUGE,
+    {"backup_lag_revisions", "Revisions that are not at the target yet.", SR_FAMILY_GAUGE,
      lag_revisions},
-    {"offsite_snapshots", "Snapshots at the target.", SR_FAMILY_GAUGE, full_stored},
-    {"offsite_unproven_snapshots", "Snapshots at the target that no drill has restored.",
-     SR_FAMILY_GAUGE, full_untested},
-    {"offsite_missing_snapshots",
-     "Snapshots that somebody has taken from the target within a week.", SR_FAMILY_GAUGE,
-     full_missing},
-    {"offsite_missed_total", "Times that this node found something gone from the target.",
+    {"backup_full_stored", "Snapshots at the target.", SR_FAMILY_GAUGE, full_stored},
+    {"backup_full_untested", "Snapshots at the target that no drill has restored.", SR_FAMILY_GAUGE,
+     full_untested},
+    {"backup_full_missing", "Snapshots that somebody has taken from the target within a week.",
+     SR_FAMILY_GAUGE, full_missing},
+    {"backup_missing_detected_total", "Times that this node found something gone from the target.",
      SR_FAMILY_COUNTER, missing_detected},
-    {"offsite_displaced",
+    {"backup_prefix_conflict",
      "Whether another cluster's snapshots lie where this one's would: it ships beside them.",
      SR_FAMILY_GAUGE, prefix_conflict},
-    {"offsite_last_proven_restore_timestamp_seconds",
+    {"restore_test_last_success_timestamp_seconds",
      "When a drill last restored a snapshot; 0: never.", SR_FAMILY_GAUGE, last_test_success},
-    {"offsite_drill_duration_seconds", "How long that drill took.", SR_FAMILY_GAUGE, test_duration},
+    {"restore_test_duration_seconds", "How long that drill took.", SR_FAMILY_GAUGE, test_duration},
 };
 
-#define FAILURES "offsite_failures_total"
+#define FAILURES "backup_failures_total"
 
 static void put_failures(const struct sr_backup_page *backup, struct sr_buf *page)
 {
@@ -284,9 +271,9 @@ void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page)
         }
         put_failures(&backup, page);
         sr_restore_tests_metrics(&backup, page);
-        sr_exposition_header(page, "offsite_next_timestamp_seconds",
+        sr_exposition_header(page, "backup_next_timestamp_seconds",
                              "When the schedule has the next snapshot.", SR_FAMILY_GAUGE);
-        sr_exposition_real(page, "offsite_next_timestamp_seconds", "",
+        sr_exposition_real(page, "backup_next_timestamp_seconds", "",
                            (double)backup.view.next_ms / 1000);
     }
     sr_backup_page_close(&backup);

@@ -50,16 +50,16 @@ static void put_chain(const struct sr_backup_page *backup, const struct sr_backu
     const Strongroom__BackupChain *chain = sr_backup_chain(backup->catalog, target->name, kind);
     const Strongroom__BackupClaim *claim = sr_backup_claim(backup->catalog, target->name, kind);
     sr_json_line(json, "   ");
-    sr_json_begin(json, kind == SR_ARCHIVE_FULL ? "snapshots" : "changes", '{');
+    sr_json_begin(json, kind == SR_ARCHIVE_FULL ? "full" : "incremental", '{');
     if (claim == NULL) {
-        sr_json_null(json, "shipping");
+        sr_json_null(json, "claimed_by");
     } else {
-        sr_json_id(json, "shipping", claim->member_id);
+        sr_json_id(json, "claimed_by", claim->member_id);
     }
     sr_json_number(json, "last_sequence", chain == NULL ? 0 : chain->last_sequence);
     if (chain != NULL) {
         sr_json_integer(json, "revision", chain->until_revision);
-        sr_json_number(json, "ended_ms", chain->finished_ms);
+        sr_json_number(json, "finished_ms", chain->finished_ms);
         sr_json_number(json, "completed", chain->completed);
         sr_json_number(json, "failed", chain->failed);
         sr_json_text(json, "failure", chain->failure);
@@ -79,8 +79,8 @@ static void put_target(const struct sr_backup_page *backup, const struct sr_back
     sr_json_text(json, "name", target->name);
     sr_json_text(json, "region", target->region);
     sr_json_number(json, "count", count);
-    sr_json_number(json, "unproven", untested);
-    sr_json_number(json, "last_proven_restore_ms", tested == NULL ? 0 : tested->tested_ms);
+    sr_json_number(json, "untested", untested);
+    sr_json_number(json, "last_test_success_ms", tested == NULL ? 0 : tested->tested_ms);
     sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->incremental->lag_ms));
     sr_json_integer(json, "lag_revisions",
                     (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
@@ -95,11 +95,11 @@ void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
     struct sr_backup_page backup;
     sr_json_line(json, " ");
     if (!sr_backup_page_open(node, &backup)) {
-        sr_json_null(json, "offsite");
+        sr_json_null(json, "backup");
         sr_backup_page_close(&backup);
         return;
     }
-    sr_json_begin(json, "offsite", '{');
+    sr_json_begin(json, "backup", '{');
     sr_json_number(json, "epoch", backup.catalog->epoch);
     sr_json_number(json, "next_ms", backup.view.next_ms);
     sr_json_begin(json, "targets", '[');

@@ -50,8 +50,8 @@ void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *p
     }
     sr_free(list);
     sr_exposition_families(page, families, sizeof(families) / sizeof(families[0]), series, count);
-    sr_exposition_header(page, "key_reseal_ratio",
+    sr_exposition_header(page, "key_reencrypt_progress_ratio",
                          "How much of the state is copied under the active data key.",
                          SR_FAMILY_GAUGE);
-    sr_exposition_real(page, "key_reseal_ratio", "", percent / 100.0);
+    sr_exposition_real(page, "key_reencrypt_progress_ratio", "", percent / 100.0);
 }

@@ -19,21 +19,23 @@
     SR_FAMILY(kind, struct sr_snapshot_receiver_metrics, member, name, help)
 
 static const struct sr_family sender_families[] = {
-    SENDER(GAUGE, sending, "images_sending", "Images being sent to other members now."),
-    SENDER(COUNTER, sent_bytes, "image_sent_bytes_total", "Bytes of images sent."),
-    SENDER(COUNTER, snapshots_sent, "images_sent_total", "Images sent whole."),
-    SENDER(COUNTER, failures, "image_sends_failed_total", "Images that were not sent whole."),
+    SENDER(GAUGE, sending, "snapshot_sends_in_progress", "Images being sent to other members now."),
+    SENDER(COUNTER, sent_bytes, "snapshot_sent_bytes_total", "Bytes of images sent."),
+    SENDER(COUNTER, snapshots_sent, "snapshot_sends_total", "Images sent whole."),
+    SENDER(COUNTER, failures, "snapshot_send_failures_total", "Images that were not sent whole."),
 };
 
 static const struct sr_family receiver_families[] = {
-    RECEIVER(GAUGE, receiving, "image_fetching", "Whether this node is fetching an image."),
-    RECEIVER(GAUGE, progress_bytes, "image_fetched_bytes",
+    RECEIVER(GAUGE, receiving, "snapshot_receive_in_progress",
+             "Whether this node is fetching an image."),
+    RECEIVER(GAUGE, progress_bytes, "snapshot_receive_progress_bytes",
              "Bytes that are here of the image that this node is fetching."),
-    RECEIVER(GAUGE, size_bytes, "image_total_bytes",
+    RECEIVER(GAUGE, size_bytes, "snapshot_receive_size_bytes",
              "About how many bytes that image has; 0: it fetches none."),
-    RECEIVER(COUNTER, received_bytes, "image_received_bytes_total", "Bytes of images fetched."),
-    RECEIVER(COUNTER, snapshots_received, "images_received_total", "Images fetched and verified."),
-    RECEIVER(COUNTER, failures, "image_fetches_failed_total",
+    RECEIVER(COUNTER, received_bytes, "snapshot_received_bytes_total", "Bytes of images fetched."),
+    RECEIVER(COUNTER, snapshots_received, "snapshot_receives_total",
+             "Images fetched and verified."),
+    RECEIVER(COUNTER, failures, "snapshot_receive_failures_total",
              "Attempts to fetch an image that failed."),
 };
 
@@ -112,15 +114,15 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
     sr_admin_members_get(node, &view);
     put_column(&view, "member_up", "Whether the leader can talk to this member.", UP, page);
     put_column(&view, "member_caught_up", "Whether this member has caught up.", CAUGHT_UP, page);
-    put_column(&view, "member_set_back",
+    put_column(&view, "member_rolled_back",
                "Whether this member has less than it once had: it has no vote yet.", ROLLED_BACK,
                page);
     put_column(&view, "member_lag_entries", "Entries of the leader's log that this member lacks.",
                LAG, page);
-    put_column(&view, "member_image_bytes",
+    put_column(&view, "member_snapshot_progress_bytes",
                "Bytes that this member has of the image that it is fetching.", SNAPSHOT_BYTES,
                page);
-    put_column(&view, "member_image_total_bytes",
+    put_column(&view, "member_snapshot_size_bytes",
                "About how many bytes that image has; 0: it fetches none.", SNAPSHOT_TOTAL, page);
     put_alarms(&view, page);
     put_one(page, sender_families, COUNT(sender_families), node->snapshot_sender);

@@ -49,7 +49,7 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_single(page, "bootstrap_pending",
                          "1 while this node has an empty data directory and is in no cluster.",
                          SR_FAMILY_GAUGE, node->explain_bootstrap != NULL);
-    sr_exposition_single(page, "reload_refused", "1 if the last reload was refused.",
+    sr_exposition_single(page, "reload_rejected", "1 if the last reload was refused.",
                          SR_FAMILY_GAUGE, node->reloads != NULL && node->reloads->is_rejected);
     sr_exposition_single(page, "reload_needs_restart",
                          "Settings of the last reload that wait for a restart.", SR_FAMILY_GAUGE,
@@ -118,19 +118,19 @@ static const struct sr_family consensus_families[] = {
               "Rounds that did not show that we still lead."),
     CONSENSUS(COUNTER, followers_beyond_log, "followers_beyond_log_total",
               "Followers found to need more log than there is: they need an image."),
-    CONSENSUS(COUNTER, log_holds_aborted, "image_holds_given_up_total",
+    CONSENSUS(COUNTER, log_holds_aborted, "snapshot_log_holds_aborted_total",
               "How often too much log was kept for such a follower: it starts over."),
-    CONSENSUS(COUNTER, log_conflicts, "log_contradictions_total",
+    CONSENSUS(COUNTER, log_conflicts, "raft_log_conflicts_total",
               "Committed entries that another member had otherwise: see the log of this node."),
     CONSENSUS(COUNTER, membership_changes, "membership_changes_total",
               "Changes of the Raft configuration that this node made as leader."),
-    CONSENSUS(COUNTER, rollbacks_detected, "set_backs_total",
+    CONSENSUS(COUNTER, rollbacks_detected, "rollbacks_detected_total",
               "How often this node was found to have less than it once had: see decision 0025."),
     CONSENSUS(COUNTER, rollback_timeouts, "rollback_check_timeouts_total",
               "Times that the rollback check at startup timed out and skipped a voter."),
     CONSENSUS(COUNTER, rollback_conflicts, "rollback_check_conflicts_total",
               "Skipped voters that returned with log entries that the cluster discards."),
-    CONSENSUS(COUNTER, rejected_messages, "peer_refused_messages_total",
+    CONSENSUS(COUNTER, rejected_messages, "peer_rejected_messages_total",
               "Messages of peers that broke a rule of the protocol."),
     CONSENSUS(HISTOGRAM, commit_duration, "commit_duration_seconds",
               "From proposing an entry to applying it, on the leader."),
@@ -147,13 +147,14 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
     } gauges[] = {
         {"has_leader", "Whether this node knows a leader.", info.leader != 0},
         {"is_leader", "Whether this node leads.", info.is_leader},
-        {"in_doubt", "Whether the rollback check at startup still restricts this node's vote.",
+        {"startup_unverified",
+         "Whether the rollback check at startup still restricts this node's vote.",
          info.is_unverified},
         {"term", "Current Raft term.", info.term},
         {"last_index", "Last index in the log.", info.last_index},
         {"commit_index", "Last index known to be committed.", info.commit_index},
         {"applied_index", "Last index applied to the state.", info.applied_index},
-        {"log_disk_waits_seconds", "For how long the disk has owed an answer to a write.",
+        {"raft_log_stall_seconds", "For how long the disk has owed an answer to a write.",
          info.disk_stall_ms / 1000},
     };
     for (size_t i = 0; i < COUNT(gauges); i++) {
@@ -169,16 +170,16 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
 #define LOG(kind, member, name, help) SR_FAMILY(kind, struct sr_raftlog_metrics, member, name, help)
 
 static const struct sr_family log_families[] = {
-    LOG(COUNTER, bytes_written, "log_written_bytes_total", "Bytes written to the log."),
-    LOG(COUNTER, syncs, "log_syncs_total", "Syncs of the log, each for a group of entries."),
-    LOG(HISTOGRAM, sync_duration, "log_fsync_duration_seconds",
+    LOG(COUNTER, bytes_written, "raft_log_written_bytes_total", "Bytes written to the log."),
+    LOG(COUNTER, syncs, "raft_log_syncs_total", "Syncs of the log, each for a group of entries."),
+    LOG(HISTOGRAM, sync_duration, "raft_log_fsync_duration_seconds",
         "Writing and syncing a group of entries."),
 };
 
 static void put_log(const struct sr_admin_options *node, struct sr_buf *page)
 {
     put_one(page, log_families, COUNT(log_families), sr_raftlog_metrics(node->log));
-    sr_exposition_single(page, "log_disk_bytes", "Disk that the log takes.", SR_FAMILY_GAUGE,
+    sr_exposition_single(page, "raft_log_disk_bytes", "Disk that the log takes.", SR_FAMILY_GAUGE,
                          (long long)sr_raftlog_disk_bytes(node->log));
 }
 
@@ -201,11 +202,11 @@ static const struct sr_family store_families[] = {
     STORE(GAUGE, erasures_pending, "erasures_pending", "Erasures that are not complete."),
     STORE(GAUGE, erasure_problems, "erasure_blocked_targets",
           "Targets where keys cannot be destroyed."),
-    STORE(COUNTER, subject_decrypt_failures, "subject_values_unopened_total",
+    STORE(COUNTER, subject_decrypt_failures, "subject_decrypt_failures_total",
           "Reads of a value that no key opens, though its subject was not erased."),
-    STORE(COUNTER, prefetch_lookups, "found_ahead_total",
+    STORE(COUNTER, prefetch_lookups, "db_prefetch_lookups_total",
           "Searches in the database that were done while their entry went to the disks."),
-    STORE(COUNTER, apply_skipped, "passed_over_total",
+    STORE(COUNTER, apply_skipped, "apply_skipped_total",
           "What the log held and was no command: it had no effect."),
     STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Applying one log entry."),
     STORE(HISTOGRAM, flush_duration, "db_flush_duration_seconds",
@@ -214,7 +215,6 @@ static const struct sr_family store_families[] = {
           "Committing one database transaction, with its sync."),
     STORE(COUNTER, flushed_entries, "db_flushed_entries_total", "Versions written to disk."),
     STORE(COUNTER, scrub_bytes, "scrub_read_bytes_total", "Bytes that the scrub has checked."),
-    STORE(GAUGE, scrub_percent, "scrub_progress_percent", "Of the pass that runs; 100: none does."),
     STORE(GAUGE, scrub_completed_s, "scrub_completed_timestamp_seconds",
           "When the scrub last ended a pass without finding damage; 0: never."),
     STORE(GAUGE, disk_free_bytes, "disk_free_bytes", "Free space on the disk of the database."),
@@ -224,14 +224,15 @@ static const struct sr_family store_families[] = {
           "Size of the database file, less what is free inside."),
     STORE(GAUGE, limit_bytes, "db_limit_bytes",
           "Size in use above which puts are rejected, because of the disk or the quota."),
-    STORE(GAUGE, keys, "db_keys", "Index entries in the database, all versions of all keys."),
+    STORE(GAUGE, keys, "db_index_entries",
+          "Index entries in the database, all versions of all keys."),
     STORE(GAUGE, memtable_entries, "memtable_entries", "Versions in memory, not yet flushed."),
     STORE(GAUGE, memtable_bytes, "memtable_bytes",
           "Memory of the versions that are not yet flushed."),
     STORE(GAUGE, unindexed_entries, "db_unindexed_entries",
           "Versions in the database that its index does not have yet."),
     STORE(GAUGE, audit_enabled, "audit_enabled", "Whether the cluster keeps an audit log."),
-    STORE(GAUGE, audit_policy_incomplete, "audit_policy_lacking",
+    STORE(GAUGE, audit_policy_incomplete, "audit_policy_incomplete",
           "Whether the audit records less than this node's configuration asks for."),
     STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last entry of the audit log."),
     STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
@@ -255,6 +256,10 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
                          sr_store_has_space(store));
     sr_exposition_single(page, "store_failed", "Whether the store has failed and serves no more.",
                          SR_FAMILY_GAUGE, sr_store_failure(store, NULL) != SR_OK);
+    sr_exposition_header(page, "scrub_progress_ratio", "Progress of the current scrub; 1 if idle.",
+                         SR_FAMILY_GAUGE);
+    sr_exposition_real(page, "scrub_progress_ratio", "",
+                       (double)sr_gauge_read(&sr_store_metrics(store)->scrub_percent) / 100);
     put_one(page, store_families, COUNT(store_families), sr_store_metrics(store));
 }
 
@@ -265,11 +270,11 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
 static const struct sr_family watch_families[] = {
     WATCH(GAUGE, streams, "watch_streams", "Open calls of Watch; each may have many watchers."),
     WATCH(GAUGE, watchers, "watchers", "Watchers of all calls."),
-    WATCH(GAUGE, slow, "watchers_behind",
+    WATCH(GAUGE, slow, "watchers_slow",
           "Watchers that read older events, or wait for their client to take messages."),
     WATCH(COUNTER, events, "watch_events_total", "Events sent to watchers."),
     WATCH(COUNTER, messages, "watch_messages_total", "Messages with these events."),
-    WATCH(COUNTER, canceled, "watchers_given_up_total",
+    WATCH(COUNTER, canceled, "watchers_canceled_total",
           "Watchers cancelled by the node, mostly as a compaction removed what they wanted."),
 };
 
@@ -299,18 +304,19 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
                           (long long)overview.alarms_no_space);
     sr_exposition_integer(page, "cluster_alarms", "alarm=\"CORRUPT\"",
                           (long long)overview.alarms_corrupt);
-    sr_exposition_single(page, "replica_accused",
+    sr_exposition_single(page, "quarantined",
                          "Whether this node does not serve, since its state was found to differ.",
                          SR_FAMILY_GAUGE, overview.quarantined);
-    sr_exposition_single(page, "replica_checks_total",
+    sr_exposition_single(page, "consistency_check_passed_total",
                          "Replica checks that this node led and found all equal.",
                          SR_FAMILY_COUNTER, (long long)overview.controller.checks);
-    sr_exposition_single(page, "replica_differences_total",
+    sr_exposition_single(page, "consistency_check_mismatches_total",
                          "Members found to differ, by checks that this node led.",
                          SR_FAMILY_COUNTER, (long long)overview.controller.diverged);
-    sr_exposition_single(page, "replica_unclear_total", "Checks with a difference and no majority.",
-                         SR_FAMILY_COUNTER, (long long)overview.controller.inconclusive);
-    sr_exposition_single(page, "leader_hand_overs_total",
+    sr_exposition_single(page, "consistency_check_inconclusive_total",
+                         "Checks with a difference and no majority.", SR_FAMILY_COUNTER,
+                         (long long)overview.controller.inconclusive);
+    sr_exposition_single(page, "leader_transfers_total",
                          "Leadership handed to a preferred zone by this node.", SR_FAMILY_COUNTER,
                          (long long)overview.controller.transfers);
 }
@@ -327,7 +333,7 @@ static const struct sr_family peer_families[] = {
     PEER(COUNTER, received_bytes, "peer_received_bytes_total", "Bytes received from this member."),
     PEER(COUNTER, dropped_messages, "peer_dropped_messages_total",
          "Messages dropped: link down or its queue full. Raft sends again."),
-    PEER(COUNTER, rejected_links, "peer_refused_links_total",
+    PEER(COUNTER, rejected_links, "peer_rejected_links_total",
          "Links refused, by either side, for what the certificate or the hello said."),
     PEER(HISTOGRAM, round_trip, "peer_round_trip_seconds", "Round trip to this member."),
 };

@@ -74,20 +74,20 @@ static const struct {
     enum sr_family_kind family;
     test_value value;
 } test_families[] = {
-    {"offsite_last_drill_good",
+    {"restore_test_last_successful",
      "Whether the last drill could restore its snapshot: 0 is an emergency.", SR_FAMILY_GAUGE,
      last_successful},
-    {"offsite_drilling", "Whether this node is restoring a snapshot as a drill now.",
+    {"restore_test_in_progress", "Whether this node is restoring a snapshot as a drill now.",
      SR_FAMILY_GAUGE, in_progress},
-    {"offsite_drills_total", "Drills of this node that restored their snapshot.", SR_FAMILY_COUNTER,
-     successes},
-    {"offsite_drills_adopted_total", "Results of drills elsewhere that this node took over.",
+    {"restore_test_successes_total", "Drills of this node that restored their snapshot.",
+     SR_FAMILY_COUNTER, successes},
+    {"restore_test_imported_total", "Results of drills elsewhere that this node took over.",
      SR_FAMILY_COUNTER, imported},
-    {"offsite_drill_fetched_bytes_total", "Bytes that drills of this node fetched.",
+    {"restore_test_fetched_bytes_total", "Bytes that drills of this node fetched.",
      SR_FAMILY_COUNTER, fetched_bytes},
 };
 
-#define TEST_FAILURES "offsite_drill_failures_total"
+#define TEST_FAILURES "restore_test_failures_total"
 
 static void put_test_failures(const struct sr_backup_page *backup, struct sr_buf *page)
 {
@@ -133,13 +133,13 @@ void sr_restore_tests_page(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, struct sr_json *json)
 {
     const Strongroom__BackupEntry *last = last_tested(backup, target->name);
-    sr_json_begin(json, "drill", '{');
-    sr_json_bool(json, "drilling",
+    sr_json_begin(json, "restore_test", '{');
+    sr_json_bool(json, "in_progress",
                  target->tests != NULL && sr_gauge_read(&target->tests->in_progress) != 0);
     if (last != NULL) {
         sr_json_number(json, "sequence", last->sequence);
-        sr_json_bool(json, "good", last->test_passed);
-        sr_json_number(json, "ended_ms", last->tested_ms);
+        sr_json_bool(json, "success", last->test_passed);
+        sr_json_number(json, "finished_ms", last->tested_ms);
         sr_json_number(json, "duration_ms", last->test_duration_ms);
         sr_json_text(json, "failure", last->test_failure);
     }

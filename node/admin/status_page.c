@@ -13,8 +13,8 @@
 static void put_progress(struct sr_json *json, const struct sr_admin_members *view,
                          const struct sr_member_progress *progress)
 {
-    static const char *const unknown[] = {"up",          "caught_up",   "set_back",
-                                          "match_index", "lag_entries", "image"};
+    static const char *const unknown[] = {"up",          "caught_up",   "rolled_back",
+                                          "match_index", "lag_entries", "snapshot"};
     sr_json_text(json, "role", sr_admin_role_name(progress));
     if (progress == NULL) {
         for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++) {
@@ -24,7 +24,7 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
     }
     sr_json_bool(json, "up", progress->up);
     sr_json_bool(json, "caught_up", progress->caught_up);
-    sr_json_bool(json, "set_back", progress->rolled_back);
+    sr_json_bool(json, "rolled_back", progress->rolled_back);
     sr_json_number(json, "match_index", progress->match_index);
     int64_t lag = sr_member_lag(view->progress, view->progress_count, progress);
     if (lag < 0) {
@@ -33,10 +33,10 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
         sr_json_integer(json, "lag_entries", lag);
     }
     if (progress->snapshot_total == 0) {
-        sr_json_null(json, "image");
+        sr_json_null(json, "snapshot");
         return;
     }
-    sr_json_begin(json, "image", '{');
+    sr_json_begin(json, "snapshot", '{');
     sr_json_number(json, "bytes", progress->snapshot_bytes);
     sr_json_number(json, "total_bytes", progress->snapshot_total);
     sr_json_end(json, '}');
@@ -68,7 +68,7 @@ static void put_members(struct sr_json *json, const struct sr_admin_options *nod
         sr_json_text(json, "zone", member->zone);
         sr_json_text(json, "peer_address", member->peer_address);
         sr_json_bool(json, "leader", member->id == view->info.leader);
-        sr_json_text(json, "wanted", member->voter ? "voter" : "learner");
+        sr_json_text(json, "desired_role", member->voter ? "voter" : "learner");
         sr_json_number(json, "feature_level", member->feature_level);
         put_progress(json, view, sr_admin_progress(view, member->id));
         put_version(json, node, member->id);
@@ -99,10 +99,10 @@ static void put_fetching(struct sr_json *json, const struct sr_admin_options *no
     const struct sr_snapshot_receiver_metrics *receiver = node->snapshot_receiver;
     sr_json_line(json, " ");
     if (receiver == NULL || sr_gauge_read(&receiver->receiving) == 0) {
-        sr_json_null(json, "fetching_image");
+        sr_json_null(json, "receiving_snapshot");
         return;
     }
-    sr_json_begin(json, "fetching_image", '{');
+    sr_json_begin(json, "receiving_snapshot", '{');
     sr_json_integer(json, "bytes", (int64_t)sr_gauge_read(&receiver->progress_bytes));
     sr_json_integer(json, "total_bytes", (int64_t)sr_gauge_read(&receiver->size_bytes));
     sr_json_end(json, '}');
@@ -145,7 +145,7 @@ static void put_consensus(struct sr_json *json, const struct sr_consensus_info *
         [SR_ROLE_NONE] = "none", [SR_ROLE_LEARNER] = "learner", [SR_ROLE_VOTER] = "voter"};
     sr_json_line(json, " ");
     sr_json_text(json, "role", roles[info->role]);
-    sr_json_bool(json, "leads", info->is_leader);
+    sr_json_bool(json, "is_leader", info->is_leader);
     if (info->leader == 0) {
         sr_json_null(json, "leader");
     } else {

@@ -13,13 +13,13 @@
     X(NETWORK, "network")       /* the target was not reached, or the connection broke */          \
     X(TIMEOUT, "timeout")       /* it was reached, but nothing moved */                            \
     X(OVERLOADED, "overloaded") /* 5xx, 429 */                                                     \
-    X(REJECTED, "refused")      /* credentials, permissions, residency, locks */                   \
+    X(REJECTED, "rejected")     /* credentials, permissions, residency, locks */                   \
     X(NOT_FOUND, "not_found")   /* the bucket, the directory, or a file of credentials */          \
     X(FULL, "full")             /* the target is */                                                \
-    X(CORRUPT, "damaged")       /* what arrived is not what was sent */                            \
+    X(CORRUPT, "corrupt")       /* what arrived is not what was sent */                            \
     X(TARGET, "target")         /* it failed otherwise */                                          \
     X(CLAIM, "claim")           /* another member took over */                                     \
-    X(CATALOG, "record")        /* the cluster did not take it into its catalogue */               \
+    X(CATALOG, "catalog")       /* the cluster did not take it into its catalogue */               \
     X(COMPACTED, "compacted")   /* changes are gone: a full backup comes first */                  \
     X(STORE, "store")           /* this node could not read its state */
 
@@ -38,11 +38,11 @@ const char *sr_backup_job_reason_text(enum sr_backup_job_reason reason);
     X(NETWORK, "network") /* from here on: it could not be looked at, and will be later */         \
     X(TIMEOUT, "timeout") /* these as for backups */                                               \
     X(OVERLOADED, "overloaded")                                                                    \
-    X(REJECTED, "refused")                                                                         \
+    X(REJECTED, "rejected")                                                                        \
     X(NOT_FOUND, "not_found")                                                                      \
-    X(DISK, "disk")           /* no room for it below the data directory */                        \
-    X(RESULT_UPLOAD, "proof") /* the result could not be put beside it */                          \
-    X(CATALOG, "record")      /* the cluster did not take the result */                            \
+    X(DISK, "disk")                   /* no room for it below the data directory */                \
+    X(RESULT_UPLOAD, "result_upload") /* the result could not be put beside it */                  \
+    X(CATALOG, "catalog")             /* the cluster did not take the result */                    \
     X(OTHER, "other")
 
 enum sr_restore_test_reason {

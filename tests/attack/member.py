@@ -153,4 +153,4 @@ def refused(node):
     url = f"http://127.0.0.1:{node.admin_port}/metrics"
     with urllib.request.urlopen(url, timeout=20) as page:
         return next(int(line.split()[1]) for line in page.read().decode().splitlines()
-                    if line.startswith("strongroom_peer_refused_messages_total"))
+                    if line.startswith("strongroom_peer_rejected_messages_total"))

@@ -96,13 +96,13 @@ class Shipping:
         status = self.status(target)
         return self.catalogue(target) and status["lag_revisions"] == 0
 
-    def failures(self, reason, kind="changes"):
+    def failures(self, reason, kind="incremental"):
         url = f"http://127.0.0.1:{self.node.admin_port}/metrics"
         with urllib.request.urlopen(url, timeout=20) as answer:
             page = answer.read().decode()
-        labels = f'{{target="far",kind="{kind}",reason="{reason}"}} '
+        labels = f'{{target="far",type="{kind}",reason="{reason}"}} '
         line = next(line for line in page.splitlines()
-                    if line.startswith("strongroom_offsite_failures_total" + labels))
+                    if line.startswith("strongroom_backup_failures_total" + labels))
         return float(line.rpartition(" ")[2])
 
     def objects(self, bucket):
@@ -146,7 +146,7 @@ def survives(ship, reason, harm, cure):
 @pytest.mark.parametrize("reason,fault", [
     ("overloaded", error(500, "InternalError")),
     ("overloaded", error(503, "SlowDown", Retry_After=1)),
-    ("refused", error(403, "AccessDenied")),
+    ("rejected", error(403, "AccessDenied")),
     ("network", Fault(cut_request_at=100))])
 def test_a_bad_day(ship, reason, fault):
     def plan(request):
@@ -190,7 +190,7 @@ def test_wrong_credentials_and_an_expired_session(ship, role):
         ship.write_credentials(*wrong)
         ship.restart()
         ship.serves()
-        wait_for(lambda: ship.failures("refused") > 0, "failures by refused")
+        wait_for(lambda: ship.failures("rejected") > 0, "failures by refused")
         ship.serves()
         assert not ship.shipped()
         ship.write_credentials()

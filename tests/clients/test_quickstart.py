@@ -22,7 +22,7 @@ def test_up_runs_the_whole_product(place):
     with urllib.request.urlopen(page + "status") as response:
         status = json.load(response)
     assert sorted(member["zone"] for member in status["members"]) == ["a", "b", "c"]
-    assert status["offsite"]["targets"][0]["last_proven_restore_ms"]
+    assert status["backup"]["targets"][0]["last_test_success_ms"]
 
     commands = printed.split("Use it:\n")[1].split("\n\n")[0] + """
         strongroom auth status; strongroom erase --status; strongroom audit search --prefix person/ --operation range"""

@@ -11,7 +11,7 @@ from harness.workload import Workload
 
 
 def checks(cluster):
-    return sum(metric(node, "replica_checks_total") for node in cluster.nodes if node.process)
+    return sum(metric(node, "consistency_check_passed_total") for node in cluster.nodes if node.process)
 
 
 def lose_entries(checked, node):

@@ -114,11 +114,11 @@ PLAN = [
     (220, 305, killed, [2, 3], ["NoLeader"]),
     (320, 540, slow, [3], ["SlowSyncs/n3"]),
     (330, 425, full, [2], ["DiskFull/n2"]),
-    (440, 490, expiring, [1], ["CertificateEnds/n1", "CertificateEndsNow/n1"]),
-    (550, 740, frozen, [2], ["DiskDoesNotAnswer/n2", "MemberBehind/n2"]),
-    (500, 900, target_gone, [], ["OffsiteRefused", "OffsiteFailures"]),
+    (440, 490, expiring, [1], ["CertificateExpiring/n1", "CertificateExpiryImminent/n1"]),
+    (550, 740, frozen, [2], ["DiskStalled/n2", "MemberLagging/n2"]),
+    (500, 900, target_gone, [], ["BackupRejected", "BackupFailures"]),
     (755, 840, killed, [1, 2, 3], ["ClusterUnreachable"]),
-    (850, 900, diverged, [], ["ReplicasDiffer"]),
+    (850, 900, diverged, [], ["ReplicasDiverged"]),
 ]
 SETTLES_S = 45  # after its fault an alert ends within this time, and the window of its rate
 WINDOWS_S = {"FailedLogins": 300, "SlowSyncs/n3": 120}

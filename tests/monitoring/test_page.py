@@ -65,7 +65,7 @@ def test_names_never_become_markup(page):
 
 
 def test_a_cluster_without_backups_is_not_called_healthy(there, page):
-    status = {**json.loads(there.page(there.nodes[0], "status")), "offsite": None}
+    status = {**json.loads(there.page(there.nodes[0], "status")), "backup": None}
     shown = page.execute_script("render(arguments[0], [], ''); return document.title + document.body.innerText", status)
     assert shown.startswith("Running without backups") and "Healthy" not in shown
 

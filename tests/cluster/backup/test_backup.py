@@ -111,14 +111,14 @@ def test_changes_follow_and_are_told_of(shipping):
             assert b"planted" not in data and b"first" not in data
     for node in cluster.nodes:
         def told(node=node):
-            return json.loads(there.page(node, "status"))["offsite"]["targets"][0]
+            return json.loads(there.page(node, "status"))["backup"]["targets"][0]
 
         assert told()["name"] == "far" and told()["count"] == 1
-        wait_for(lambda: told()["unproven"] == 0, "a drill to restore it")
+        wait_for(lambda: told()["untested"] == 0, "a drill to restore it")
         metrics = there.page(node, "metrics")
-        assert 'strongroom_offsite_snapshots{target="far",kind="snapshot"} 1\n' in metrics
-        assert 'strongroom_offsite_lag_revisions{target="far",kind="changes"} ' in metrics
-        assert 'strongroom_offsite_failures_total{target="far",kind="snapshot",reason="network"} 0' \
+        assert 'strongroom_backup_full_stored{target="far",type="full"} 1\n' in metrics
+        assert 'strongroom_backup_lag_revisions{target="far",type="incremental"} ' in metrics
+        assert 'strongroom_backup_failures_total{target="far",type="full",reason="network"} 0' \
             in metrics
     status = cluster.strongroom("snapshot", "status").stdout
     assert "signed by: SHA256:" in status and "behind: 0 revisions, 0.0 s" in status
@@ -200,7 +200,7 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
 
 
 def wait_metric(there, line):
-    wait_for(lambda: any(f"strongroom_offsite_{line}\n" in there.page(node, "metrics")
+    wait_for(lambda: any(f"strongroom_backup_{line}\n" in there.page(node, "metrics")
                          for node in there.cluster.nodes), line)
 
 
@@ -234,7 +234,7 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     assert all(after.get(path) == data for path, data in before.items())
     status = there.status()
     assert status["displaced"]
-    wait_metric(there, 'displaced{target="far",kind="snapshot"} 1')
+    wait_metric(there, 'prefix_conflict{target="far",type="full"} 1')
     assert any("this one ships beside it" in node.log() for node in cluster.nodes)
     assert "backups signed by another key" in cluster.strongroom("snapshot", "status").stdout
     for place in lost, status["place"]:
@@ -251,7 +251,7 @@ def test_what_was_deleted_is_told_and_shipped_again(shipping):
     found = there.wait_snapshots(2)
     assert found[0]["missing_ms"] > 0 and found[-1]["missing_ms"] == 0
     assert "MISSING: 1 of them" in there.cluster.strongroom("snapshot", "status").stdout
-    wait_metric(there, 'missing_snapshots{target="far",kind="snapshot"} 1')
+    wait_metric(there, 'full_missing{target="far",type="full"} 1')
 
 
 def test_deleted_changes_are_told(shipping):
@@ -262,7 +262,7 @@ def test_deleted_changes_are_told(shipping):
     for path in wait_for(lambda: list(there.target.glob("*/incremental/*.srm")), "changes"):
         path.unlink()
     there.wait_snapshots(2)
-    wait_metric(there, 'missed_total{target="far",kind="changes"} 1')
+    wait_metric(there, 'missing_detected_total{target="far",type="incremental"} 1')
 
 
 def test_a_target_in_another_region_is_refused(shipping):

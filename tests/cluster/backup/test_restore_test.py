@@ -45,7 +45,7 @@ class Drilling(Shipping):
                         "a drill of the newest snapshot", timeout=120)
 
     def told(self, node):
-        return json.loads(self.page(node, "status"))["offsite"]["targets"][0]
+        return json.loads(self.page(node, "status"))["backup"]["targets"][0]
 
     def flip(self):
         """One bit of the newest snapshot."""
@@ -100,13 +100,13 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
     assert f"drill: snapshot {first['sequence']} was restored 20" \
         in cluster.strongroom("snapshot", "status").stdout
     for node in cluster.nodes:  # it is in the record: all of them tell
-        wait_for(lambda node=node: there.told(node)["drill"].get("sequence") == first["sequence"],
+        wait_for(lambda node=node: there.told(node)["restore_test"].get("sequence") == first["sequence"],
                  "the result to be told by all")
         told = there.told(node)
-        assert told["drill"]["good"] and told["last_proven_restore_ms"] == first["drilled_ms"]
+        assert told["restore_test"]["success"] and told["last_test_success_ms"] == first["drilled_ms"]
         metrics = there.page(node, "metrics")
-        assert 'strongroom_offsite_last_drill_good{target="far"} 1\n' in metrics
-        assert 'strongroom_offsite_drill_failures_total{target="far",reason="bad"} 0\n' in metrics
+        assert 'strongroom_restore_test_last_successful{target="far"} 1\n' in metrics
+        assert 'strongroom_restore_test_failures_total{target="far",reason="bad"} 0\n' in metrics
         check_alerts(metrics)
     wait_for(lambda: all(not (node.data_dir / "restore-test").exists() for node in cluster.nodes),
              "what was restored to be gone")
@@ -132,9 +132,9 @@ def test_a_flipped_bit_is_found_and_published(drilling):
     assert f"snapshot {bad['sequence']} COULD NOT BE RESTORED" \
         in cluster.strongroom("snapshot", "status").stdout
     node = cluster.nodes[0]
-    wait_for(lambda: 'strongroom_offsite_last_drill_good{target="far"} 0\n'
+    wait_for(lambda: 'strongroom_restore_test_last_successful{target="far"} 0\n'
              in there.page(node, "metrics"), "the metric that wakes somebody up")
-    assert not there.told(node)["drill"]["good"]
+    assert not there.told(node)["restore_test"]["success"]
     page = Page(cluster, nodes=[node])
     page.says("restores", "attention", f"The last restore test at far failed: {bad['drill_failure']}")
     page.says("restores", "attention", "No restore from far was proven")

@@ -38,7 +38,7 @@ def test_equal_members_stay_so(checked):
     checked.put("k", "1")
     wait_for(lambda: checks(checked) >= 2, "two checks")
     assert checked.etcdctl("alarm", "list").stdout == ""
-    assert all(metric(node, "replica_differences_total") == 0 for node in checked.nodes)
+    assert all(metric(node, "consistency_check_mismatches_total") == 0 for node in checked.nodes)
 
 
 def test_the_odd_one_is_named_and_does_not_serve(checked):

@@ -42,7 +42,7 @@ def test_a_member_that_is_set_back_is_told_and_catches_up(cluster):
     wait_for(lambda: DETECTED in node.log(), "it to be told")
     wait_for(lambda: "recovered from the data directory rollback" in node.log(), "it to catch up")
     cluster.wait_ready()
-    assert metric(node, "set_backs_total") == 1
+    assert metric(node, "rollbacks_detected_total") == 1
     # Nothing is written meanwhile that could have helped it.
     cluster.wait_caught_up()
     check(cluster, [node])
@@ -62,7 +62,7 @@ def roll_back_while_one_is_away(cluster):
     node, away = cluster.followers()
     copy = copy_of(node)
     cluster.wait_ready()
-    wait_for(lambda: metric(node, "in_doubt") == 0, "the check to finish")
+    wait_for(lambda: metric(node, "startup_unverified") == 0, "the check to finish")
     away.kill()
     write(cluster, [holder, node])
     node.kill()

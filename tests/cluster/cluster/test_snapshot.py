@@ -40,14 +40,14 @@ def check_pages(cluster, node):
         return json.loads(page(node, "status"))["zones_survivable"] == 1
     wait_for(settled, "all to be caught up")
     status = json.loads(page(node, "status"))
-    assert status["node"] == node.name and not status["leads"] and status["alarms"] == []
-    assert status["fetching_image"] is None
+    assert status["node"] == node.name and not status["is_leader"] and status["alarms"] == []
+    assert status["receiving_snapshot"] is None
     assert {member["name"]: member["zone"] for member in status["members"]} == {
         node.name: node.zone for node in cluster.nodes}
-    assert all(member["role"] == "voter" and member["up"] and member["image"] is None
+    assert all(member["role"] == "voter" and member["up"] and member["snapshot"] is None
                for member in status["members"])
     assert "\nstrongroom_cluster_zones_survivable 1\n" in page(node, "metrics")
-    sent = sum(int(page(other, "metrics").split("\nstrongroom_image_sent_bytes_total ")[1]
+    sent = sum(int(page(other, "metrics").split("\nstrongroom_snapshot_sent_bytes_total ")[1]
                    .split()[0]) for other in cluster.nodes)
     assert sent > 1_000_000
 
@@ -106,10 +106,10 @@ def wait_sender(cluster, follower):
     follower.start()
     wait_for(lambda: 'component=snapshot' in follower.log(), "an image to begin")
     wait_for(lambda: 'msg="up"' in follower.log().rpartition('msg="storage open"')[2], "its admin port")
-    wait_for(lambda: metric(follower, "image_received_bytes_total") > 4 << 20,
+    wait_for(lambda: metric(follower, "snapshot_received_bytes_total") > 4 << 20,
              "a part of the image")
     senders = [node for node in cluster.nodes
-               if node is not follower and metric(node, "images_sending") == 1]
+               if node is not follower and metric(node, "snapshot_sends_in_progress") == 1]
     assert len(senders) == 1
     return senders[0]
 

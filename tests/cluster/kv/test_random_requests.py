@@ -181,7 +181,7 @@ def test_random_requests_near_all_limits(compared, record_property):
     compared.still_serves()
     before = checks(compared)
     wait_for(lambda: checks(compared) >= before + 2, "the states to be compared")
-    assert all(metric(node, "replica_differences_total") == 0 for node in compared.nodes)
+    assert all(metric(node, "consistency_check_mismatches_total") == 0 for node in compared.nodes)
     assert compared.etcdctl("alarm", "list").stdout == ""
     wait_equal(compared.nodes)
     taken, refused = (sum(getattr(client, what) for client in clients)

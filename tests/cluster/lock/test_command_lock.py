@@ -131,7 +131,7 @@ def test_a_compacted_watch_is_started_again(sr):
             sr("put", "other", "value")
         sr.cluster.etcdctl("compact", str(sr.cluster.revision()))
         holder.send_signal(signal.SIGCONT)
-        wait_for(lambda: metric(node, "watchers_given_up_total") == 1, "the watch to fail")
+        wait_for(lambda: metric(node, "watchers_canceled_total") == 1, "the watch to fail")
         sr("del", key)
         assert holder.wait(PATIENCE_S) == 6 and b"lost" in holder.stderr.read()
 

@@ -1,7 +1,7 @@
 # For `promtool test rules`: two clusters whose targets have equal names, and one of them twice, as it
 # is after a restore, under one name. Instance a3 is cut off from its cluster, and believes that all is
 # well. What is wrong is always cluster 1.
-rule_files: [../../deploy/alerts.yaml]
+rule_files: [../../../deploy/alerts.yaml]
 evaluation_interval: 1m
 tests:
   - interval: 1m
@@ -27,49 +27,49 @@ tests:
       - series: strongroom_has_leader{job="s", instance="c1"}
         values: 1x800
       # a1 has not heard yet of what a2 knows.
-      - series: strongroom_offsite_lag_seconds{job="s", instance="a1", target="far", kind="changes"}
+      - series: strongroom_backup_lag_seconds{job="s", instance="a1", target="far", type="incremental"}
         values: 0x800
-      - series: strongroom_offsite_lag_seconds{job="s", instance="a2", target="far", kind="changes"}
+      - series: strongroom_backup_lag_seconds{job="s", instance="a2", target="far", type="incremental"}
         values: 0+60x800
-      - series: strongroom_offsite_lag_seconds{job="s", instance="a3", target="far", kind="changes"}
+      - series: strongroom_backup_lag_seconds{job="s", instance="a3", target="far", type="incremental"}
         values: 0x800
-      - series: strongroom_offsite_lag_seconds{job="s", instance="b1", target="far", kind="changes"}
+      - series: strongroom_backup_lag_seconds{job="s", instance="b1", target="far", type="incremental"}
         values: 0x800
-      - series: strongroom_offsite_lag_seconds{job="s", instance="c1", target="far", kind="changes"}
+      - series: strongroom_backup_lag_seconds{job="s", instance="c1", target="far", type="incremental"}
         values: 0x800
-      - series: strongroom_offsite_age_seconds{job="s", instance="a1", target="far", kind="snapshot"}
-        values: 0+60x800
-      - series: strongroom_offsite_age_seconds{job="s", instance="a3", target="far", kind="snapshot"}
-        values: 0x800
-      - series: strongroom_offsite_age_seconds{job="s", instance="b1", target="far", kind="snapshot"}
-        values: 0x800
-      - series: strongroom_offsite_age_seconds{job="s", instance="c1", target="far", kind="snapshot"}
-        values: 0x800
-      - series: strongroom_offsite_last_drill_good{job="s", instance="a1", target="far"}
-        values: 0x800
-      - series: strongroom_offsite_last_drill_good{job="s", instance="b1", target="far"}
+      - series: strongroom_backup_last_success_timestamp_seconds{job="s", instance="a1", target="far", type="full"}
         values: 1x800
-      - series: strongroom_offsite_last_proven_restore_timestamp_seconds{job="s", instance="b1", target="far", kind="snapshot"}
+      - series: strongroom_backup_last_success_timestamp_seconds{job="s", instance="a3", target="far", type="full"}
+        values: 1+60x800
+      - series: strongroom_backup_last_success_timestamp_seconds{job="s", instance="b1", target="far", type="full"}
+        values: 1+60x800
+      - series: strongroom_backup_last_success_timestamp_seconds{job="s", instance="c1", target="far", type="full"}
+        values: 1+60x800
+      - series: strongroom_restore_test_last_successful{job="s", instance="a1", target="far"}
+        values: 0x800
+      - series: strongroom_restore_test_last_successful{job="s", instance="b1", target="far"}
+        values: 1x800
+      - series: strongroom_restore_test_last_success_timestamp_seconds{job="s", instance="b1", target="far", type="full"}
         values: 0+60x800
-      - series: strongroom_offsite_failures_total{job="s", instance="a2", target="far", kind="snapshot", reason="refused"}
+      - series: strongroom_backup_failures_total{job="s", instance="a2", target="far", type="full", reason="rejected"}
         values: 0+1x800
     promql_expr_test:
       - expr: count by (alertname, cluster, cluster_id, target, member) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
-          - labels: '{alertname="StrongroomSnapshotBad", cluster="records", cluster_id="1", target="far"}'
+          - labels: '{alertname="StrongroomRestoreTestFailed", cluster="records", cluster_id="1", target="far"}'
             value: 1
-          - labels: '{alertname="StrongroomOffsiteRefused", cluster="records", cluster_id="1", target="far", member="n2"}'
+          - labels: '{alertname="StrongroomBackupRejected", cluster="records", cluster_id="1", target="far", member="n2"}'
             value: 1
-      - expr: count by (alertname, cluster, cluster_id, target) (ALERTS{alertstate="firing", alertname=~"StrongroomOffsiteLag|StrongroomSnapshotOverdue"})
+      - expr: count by (alertname, cluster, cluster_id, target) (ALERTS{alertstate="firing", alertname=~"StrongroomBackupLag|StrongroomFullBackupOverdue"})
         eval_time: 11h40m
         exp_samples:
-          - labels: '{alertname="StrongroomOffsiteLag", cluster="records", cluster_id="1", target="far"}'
+          - labels: '{alertname="StrongroomBackupLag", cluster="records", cluster_id="1", target="far"}'
             value: 1
-          - labels: '{alertname="StrongroomSnapshotOverdue", cluster="records", cluster_id="1", target="far"}'
+          - labels: '{alertname="StrongroomFullBackupOverdue", cluster="records", cluster_id="1", target="far"}'
             value: 1
       # Nobody of it speaks any more, so that is what is told.
-      - expr: count by (alertname, cluster, cluster_id) (ALERTS{alertstate="firing", alertname!~".*Refused|.*Failures"})
+      - expr: count by (alertname, cluster, cluster_id) (ALERTS{alertstate="firing", alertname!~".*Rejected|.*Failures"})
         eval_time: 13h
         exp_samples:
           - labels: '{alertname="StrongroomNoLeader", cluster="records", cluster_id="1"}'
@@ -81,9 +81,9 @@ tests:
         values: 1x10
       - series: strongroom_has_leader{job="s", instance="a1"}
         values: 1x10
-      - series: strongroom_offsite_missed_total{job="s", instance="a1", target="far", kind="changes"}
+      - series: strongroom_backup_missing_detected_total{job="s", instance="a1", target="far", type="incremental"}
         values: 0x4 1x5
-      - series: strongroom_offsite_missing_snapshots{job="s", instance="a1", target="far", kind="snapshot"}
+      - series: strongroom_backup_full_missing{job="s", instance="a1", target="far", type="full"}
         values: 0x4 1x5
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertname=~".*Missing"})
@@ -92,5 +92,5 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*Missing"})
         eval_time: 8m
         exp_samples:
-          - {labels: '{alertname="StrongroomChangesMissing"}', value: 1}
-          - {labels: '{alertname="StrongroomSnapshotsMissing"}', value: 1}
+          - {labels: '{alertname="StrongroomIncrementalBackupsMissing"}', value: 1}
+          - {labels: '{alertname="StrongroomFullBackupsMissing"}', value: 1}

@@ -73,9 +73,9 @@ def test_a_file_that_does_not_pass_changes_nothing(node):
                           (offsite(node, "a", regions_allowed=["near"]), "region")]:
         result = reload(node, {"cluster.administrators": ["nobody"], **wrong}, check=False)
         assert not result["reloaded"] and reason in result["error"]
-    assert "strongroom_reload_refused 1" in admin(node, "/metrics")[1]
+    assert "strongroom_reload_rejected 1" in admin(node, "/metrics")[1]
     assert reload(node, {})["changed"] == []
-    assert "strongroom_reload_refused 0" in admin(node, "/metrics")[1]
+    assert "strongroom_reload_rejected 0" in admin(node, "/metrics")[1]
 
 
 def test_targets_schedules_and_recovery_keys(node):

@@ -51,12 +51,12 @@ def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
     rate = 256 << 10
     began = time.monotonic()
     serve(node, scrub_interval_ms=100, scrub_bytes_per_second=rate)
-    wait_for(lambda: 5 <= metric(node, "scrub_progress_percent") < 100, "a part of a pass")
+    wait_for(lambda: 0.05 <= metric(node, "scrub_progress_ratio") < 1, "a part of a pass")
     assert metric(node, "scrub_read_bytes_total") < rate * (time.monotonic() - began + 1)
     assert node.stop() == 0
 
     serve(node, scrub_interval_ms=A_DAY_MS, scrub_bytes_per_second=64 << 10)
-    assert 5 <= metric(node, "scrub_progress_percent") < 100
+    assert 0.05 <= metric(node, "scrub_progress_ratio") < 1
     assert "none yet; one runs" in node.cluster.strongroom("status").stdout
     node.kill()
 

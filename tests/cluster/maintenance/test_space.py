@@ -84,7 +84,7 @@ def test_compaction_and_defragmentation_recover_a_full_disk(small_disk):
     fill_with_history(node)
     compact(small_disk)
     wait_for(lambda: metric(node, "db_in_use_bytes") < MIB, "the compaction")
-    wait_for(lambda: node.disk.fill(leave=20 * MIB) or metric(node, "log_disk_bytes") <= 384 << 10, "a short log")
+    wait_for(lambda: node.disk.fill(leave=20 * MIB) or metric(node, "raft_log_disk_bytes") <= 384 << 10, "a short log")
     leave_free(node, 20 * MIB)
     wait_for_puts(node)
     assert node.disk.free() < 24 * MIB and file_bytes(node) > 10 * MIB

@@ -214,7 +214,7 @@ static void test_store(void **state)
     expect("db_size_bytes", "", 5497558138880.0);
     expect("has_space", "", 1);
     expect("store_failed", "", 0);
-    expect("log_disk_bytes", "", 16 << 20);
+    expect("raft_log_disk_bytes", "", 16 << 20);
     fake.store_status = SR_IO;
     fake.has_space = false;
     read_page();
@@ -243,11 +243,11 @@ static void test_cluster(void **state)
     expect("cluster_zones_survivable", "", -1);
     expect("cluster_alarms", "alarm=\"CORRUPT\"", 2);
     expect("cluster_alarms", "alarm=\"NOSPACE\"", 0);
-    expect("replica_accused", "", 1);
-    expect("replica_checks_total", "", 1);
-    expect("replica_differences_total", "", 2);
-    expect("replica_unclear_total", "", 3);
-    expect("leader_hand_overs_total", "", 4);
+    expect("quarantined", "", 1);
+    expect("consistency_check_passed_total", "", 1);
+    expect("consistency_check_mismatches_total", "", 2);
+    expect("consistency_check_inconclusive_total", "", 3);
+    expect("leader_transfers_total", "", 4);
 }
 
 static void test_a_point_in_time_keeps_its_milliseconds(void **state)
@@ -268,19 +268,19 @@ static void test_histogram_is_cumulative(void **state)
     sr_histogram_observe(&fake.log.sync_duration, 30000);              /* 32 us */
     sr_histogram_observe(&fake.log.sync_duration, 60 * 1000000000ULL); /* beyond the last */
     read_page();
-    expect("log_fsync_duration_seconds_bucket", "le=\"1.6e-05\"", 1);
-    expect("log_fsync_duration_seconds_bucket", "le=\"3.2e-05\"", 3);
-    expect("log_fsync_duration_seconds_bucket", "le=\"8.388608\"", 3);
-    expect("log_fsync_duration_seconds_bucket", "le=\"+Inf\"", 4);
-    expect("log_fsync_duration_seconds_count", "", 4);
-    double sum = value_of("strongroom_log_fsync_duration_seconds_sum", "");
+    expect("raft_log_fsync_duration_seconds_bucket", "le=\"1.6e-05\"", 1);
+    expect("raft_log_fsync_duration_seconds_bucket", "le=\"3.2e-05\"", 3);
+    expect("raft_log_fsync_duration_seconds_bucket", "le=\"8.388608\"", 3);
+    expect("raft_log_fsync_duration_seconds_bucket", "le=\"+Inf\"", 4);
+    expect("raft_log_fsync_duration_seconds_count", "", 4);
+    double sum = value_of("strongroom_raft_log_fsync_duration_seconds_sum", "");
     assert_true(fabs(sum - 60.00006) < 1e-6);
 
     double previous = -1;
     double previous_bound = 0;
     size_t buckets = 0;
     for (size_t i = 0; i < sample_count; i++) {
-        if (strcmp(samples[i].name, "strongroom_log_fsync_duration_seconds_bucket") == 0) {
+        if (strcmp(samples[i].name, "strongroom_raft_log_fsync_duration_seconds_bucket") == 0) {
             double bound = strtod(samples[i].labels + strlen("le=\""), NULL);
             assert_true(samples[i].value >= previous && bound > previous_bound);
             previous = samples[i].value;
@@ -342,10 +342,11 @@ static void test_standing(void **state)
     read_page();
     expect("member_lag_entries", "member=\"n2\",id=\"0000000000000002\",zone=\"b\"", 100);
     expect("member_caught_up", "member=\"n2\",id=\"0000000000000002\",zone=\"b\"", 1);
-    expect("member_image_bytes", "member=\"n\\\"3\",id=\"0000000000000003\",zone=\"c\"", 7);
+    expect("member_snapshot_progress_bytes", "member=\"n\\\"3\",id=\"0000000000000003\",zone=\"c\"",
+           7);
     expect("alarm", "id=\"0000000000000003\",alarm=\"CORRUPT\"", 1);
-    expect("images_sending", "", 1);
-    expect("image_received_bytes_total", "", 12);
+    expect("snapshot_sends_in_progress", "", 1);
+    expect("snapshot_received_bytes_total", "", 12);
     fake.progress_count = 0; /* no word of a leader */
     read_page();
     assert_null(find("strongroom_member_up", "member=\"n2\",id=\"0000000000000002\",zone=\"b\""));
@@ -375,9 +376,9 @@ static void test_status(void **state)
     sr_status_page(&options, &page);
     sr_buf_append_u8(&page, 0);
     has(&page, "\"zones_survivable\":0");
-    has(&page, "\"fetching_image\":{\"bytes\":3,\"total_bytes\":0}");
+    has(&page, "\"receiving_snapshot\":{\"bytes\":3,\"total_bytes\":0}");
     has(&page, "{\"id\":\"0000000000000003\",\"name\":\"n\\\"3\",\"zone\":\"c\"");
-    has(&page, "\"lag_entries\":200,\"image\":{\"bytes\":7,\"total_bytes\":70}");
+    has(&page, "\"lag_entries\":200,\"snapshot\":{\"bytes\":7,\"total_bytes\":70}");
     has(&page, "{\"member\":\"0000000000000003\",\"alarm\":\"CORRUPT\",\"index\":77}");
     sr_buf_close(&page);
 }
