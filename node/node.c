@@ -228,7 +228,6 @@ static void start_rotation(struct sr_node *node)
         .log = node->log,
         .consensus = node->consensus,
         .proposer = node->proposer,
-        .controller = sr_controller_loop_controller(node->controller),
         .stopping = &node->stopping,
         .defragment = &node->defragment,
         .on_reencrypted = on_reencrypted,

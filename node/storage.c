@@ -14,8 +14,6 @@
 #include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
 #include "proto/budgets.h"
-#include "proto/level.h"
-#include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
 
 /* A node with a lower feature level than the cluster acts at would fail at the next change. */
@@ -23,15 +21,14 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
                                struct sr_err *err)
 {
     unsigned level = config->cluster.feature_level;
-    unsigned needed = sr_store_required_feature_level(store);
-    if (sr_store_catalog_epoch(store) > 0 && needed < SR_FEATURE_LEVEL_BACKUP) {
-        needed = SR_FEATURE_LEVEL_BACKUP;
-    }
+    unsigned needed = sr_store_feature_level(store);
     if (level >= needed) {
         return SR_OK;
     }
-    return sr_err_set(err, SR_REJECTED, "cluster.feature_level is %u, but the cluster acts at %u",
-                      level, needed);
+    return sr_err_set(
+        err, SR_REJECTED,
+        "this node is limited to feature level %u, but the cluster's feature level is %u", level,
+        needed);
 }
 
 /* The opens have checked all pages and all segments. That leaves the records. */

@@ -86,9 +86,6 @@ enum sr_grpc_code {
       "strongroom: the record of the cluster's members is not there yet: try again")               \
     X(MEMBERSHIP_CHANGED, ABORTED,                                                                 \
       "strongroom: the cluster's members have changed meanwhile: look again and repeat")           \
-    X(CLUSTER_LEVEL, FAILED_PRECONDITION,                                                          \
-      "strongroom: members cannot be changed while one of them runs a version that does not know " \
-      "how, or has not been seen yet: upgrade and start all of them")                              \
     X(MEMBER_INVALID, INVALID_ARGUMENT,                                                            \
       "strongroom: the member's name, zone, addresses or token are not valid")                     \
     X(MEMBER_NAME_EXISTS, FAILED_PRECONDITION, "strongroom: another member has this name")         \
@@ -103,9 +100,6 @@ enum sr_grpc_code {
     X(ALARM_INVALID, INVALID_ARGUMENT, "strongroom: unknown alarm")                                \
     X(BACKUP_NO_CATALOG, UNAVAILABLE,                                                              \
       "strongroom: the off-site record is not there yet: try again")                               \
-    X(BACKUP_LEVEL, FAILED_PRECONDITION,                                                           \
-      "strongroom: nothing is shipped while a member runs a version that does not know how, or "   \
-      "has not been seen yet: upgrade and start all of them")                                      \
     X(BACKUP_CLAIMED, ABORTED, "strongroom: another member ships this, or has begun to")           \
     X(BACKUP_CLAIM_LOST, ABORTED,                                                                  \
       "strongroom: the right to ship this has passed to another member")                           \
@@ -156,9 +150,6 @@ enum sr_grpc_code {
       "without a password)")                                                                       \
     X(HASH_INVALID, INVALID_ARGUMENT,                                                              \
       "strongroom: hashedPassword is not the base64 of a bcrypt string of cost 4 to 12")           \
-    X(LEASES_LEVEL, FAILED_PRECONDITION,                                                           \
-      "strongroom: leases, users and roles do not exist while a member runs a version that does "  \
-      "not know them, or has not been seen yet: upgrade and start all of them")                    \
     X(SUBJECT_KEY_CHANGED, UNAVAILABLE,                                                            \
       "strongroom: the key of a subject has changed meanwhile: nothing was written, try again")    \
     X(SUBJECTS_UNKNOWN, UNAVAILABLE,                                                               \

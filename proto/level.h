@@ -1,28 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Feature levels. Each node publishes the highest one that it knows. The cluster acts at the lowest
- * of its members' levels, so that no member gets a command that it would have to refuse. Once a
- * level is released it never changes: a new command or field gets a new level.
+ * Defines the feature level, which makes rolling upgrades safe (decision 0097). Each node publishes
+ * the highest level that it supports, and the cluster's feature level is the lowest of its members.
+ * 0 stands for a member that has never started, or for a cluster whose level is not known yet.
  *
- *   1  put, delete, transaction, compaction
- *   2  the cluster record: members, alarms, replica check (proto/cluster.proto)
- *   3  the backup catalogue and the archive secret (proto/backup.proto)
- *   4  what members and backups need when one of them forgets, lies or is replaced
- *   5  leases, users and roles; times of full backups as a restore sees them
- *   6  versions are stored in a shorter form (storage/mvcc/lmdb/record.h)
- *   7  the audit log, changes of the archive secret on request, subjects that can be erased
+ * A released level never changes. A new command, field, or peer message gets a new level, and is
+ * used only once the cluster has reached that level.
  */
 #ifndef SR_PROTO_LEVEL_H
 #define SR_PROTO_LEVEL_H
 
-#define SR_FEATURE_LEVEL_CLUSTER 2
-#define SR_FEATURE_LEVEL_BACKUP  3
-#define SR_FEATURE_LEVEL_TRUST   4
-#define SR_FEATURE_LEVEL_LEASES  5
-#define SR_FEATURE_LEVEL_SHORT   6
-#define SR_FEATURE_LEVEL_AUDIT   7
+/* The highest level that this binary supports. */
+#define SR_FEATURE_LEVEL 1
 
-/* What this program knows. */
-#define SR_FEATURE_LEVEL 7
+/* Ends the error for a data directory or backup in a format from before the first release. */
+#define SR_OLD_FORMAT_HINT                                                                         \
+    "written by an earlier build; run `etcdctl snapshot save` against a cluster of that build, "   \
+    "then `strongroom cluster import-etcd`"
 
 #endif

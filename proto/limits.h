@@ -34,20 +34,15 @@
 /* One unary answer. For a larger Range the client gets an error that tells it to use pages. */
 #define SR_RESPONSE_BYTES_MAX (256 * 1024 * 1024)
 /* Memory that unpacking one message may take: many tiny fields cost more than their bytes. The
- * whole command is measured before it is proposed, since nodes of feature level 1 apply it with no
- * more than this. */
+ * whole command is measured before it is proposed. */
 #define SR_UNPACK_BYTES_MAX (48 * 1024 * 1024)
 /* The same for a command that is being applied. No command of SR_BATCH_BYTES_MAX can take more: a
  * packed byte takes less than 140 bytes of memory. */
 #define SR_APPLY_UNPACK_BYTES_MAX (640 * 1024 * 1024)
 /* A remembered answer of a request with an id; larger ones are remembered without content. */
 #define SR_DEDUP_RESULT_BYTES_MAX (16 * 1024)
-/* How many request ids are remembered while any member's feature level is below 4. The oldest are
- * forgotten first. */
-#define SR_DEDUP_ENTRIES_MAX 65536
-/* The same from feature level 4 on, where each id is remembered for ten minutes: enough for 10,000
- * requests a second, at about 32 bytes of memory each. Beyond, requests with new ids are refused.
- */
+/* Maximum number of request IDs kept for deduplication: ten minutes at 10,000 requests per second,
+ * at about 32 bytes of memory each. Beyond that, requests with new IDs are rejected. */
 #define SR_DEDUP_TIMED_ENTRIES_MAX (1 << 23)
 /* The identity in a client certificate: a common name (64 bytes, X.520), or a SPIFFE ID. */
 #define SR_ACTOR_BYTES_MAX 255

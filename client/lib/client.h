@@ -56,7 +56,6 @@ struct strongroom {
     uint64_t cluster_id; /* 0: none has answered yet */
     uint64_t term;       /* the greatest that had a leader */
     int64_t revision;    /* the greatest that a node has told of */
-    uint32_t feature_level;
     struct replacement replacement;
     uint64_t alert_since_ms; /* calls have trouble, so nodes are probed often */
     uint64_t alert_until_ms;

@@ -209,9 +209,6 @@ static void apply_member_status(struct endpoint *endpoint,
     }
     update_leader(endpoint, status->leader, status->header->raft_term);
     end_probe(endpoint);
-    if (status->feature_level > client->feature_level) {
-        client->feature_level = status->feature_level;
-    }
     mark_all_unlisted(endpoint);
     for (size_t i = 0; i < status->n_members; i++) {
         const Strongroom__V1__Member *member = status->members[i];

@@ -86,7 +86,6 @@ static void follow(struct strongroom *client, uint64_t cluster_id)
     client->cluster_id = cluster_id;
     client->term = 0;
     client->revision = 0;
-    client->feature_level = 0;
     login_reset(client);
     for (size_t i = 0; i < client->endpoint_count; i++) {
         struct endpoint *endpoint = client->endpoints[i];

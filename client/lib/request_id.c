@@ -6,13 +6,9 @@
 
 #include <time.h>
 
-#include "proto/level.h"
-
 /* The cluster promises ten minutes. The rest is for the way there, and for clocks that differ. */
 #define DEDUP_WINDOW_MS (9 * 60 * 1000)
 #define CLOCK_AHEAD_MS  (60 * 1000)
-/* Below SR_FEATURE_LEVEL_TRUST it keeps the last 65,536 ids, which may be those of a second. */
-#define COUNTED_MS 1000
 
 void request_id_make(struct call *call)
 {
@@ -41,9 +37,8 @@ void request_id_clear(struct call *call)
 bool request_id_is_deduplicated(const struct call *call)
 {
     const struct strongroom *client = call->client;
-    bool counts = client->feature_level != 0 && client->feature_level < SR_FEATURE_LEVEL_TRUST;
     return sr_get_u64(call->result.request_id.bytes) != 0 &&
            (uint16_t)sr_get_u64(call->result.request_id.bytes) ==
                client->credentials.subject_hash &&
-           (int64_t)client->now_ms - call->id_created_ms < (counts ? COUNTED_MS : DEDUP_WINDOW_MS);
+           (int64_t)client->now_ms - call->id_created_ms < DEDUP_WINDOW_MS;
 }

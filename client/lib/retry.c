@@ -104,7 +104,6 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     case SR_API_MEMBERSHIP_UNKNOWN:
     case SR_API_BACKUP_NO_CATALOG:
     case SR_API_MEMBER_LEAVING:
-    case SR_API_LEASES_LEVEL:
     case SR_API_SUBJECT_KEY_CHANGED:
     case SR_API_SUBJECTS_UNKNOWN:
     case SR_API_AUTH_PENDING:

@@ -10,7 +10,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "proto/level.h"
 #include "storage/backup/signers.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -223,8 +222,7 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
     sr_signers_fill(builder, catalog, secret->public_key);
     Strongroom__Manifest manifest = builder->manifest;
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
-    if (backup->kind == SR_ARCHIVE_FULL && manifest.n_retired_keys > 0 &&
-        context->env.feature_level(context->env.arg) >= SR_FEATURE_LEVEL_LEASES) {
+    if (backup->kind == SR_ARCHIVE_FULL && manifest.n_retired_keys > 0) {
         manifest.n_renamed_sha256 = list_renamed(context->config, catalog, renamed);
         manifest.renamed_sha256 = renamed;
     }

@@ -10,7 +10,6 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/backup/restore_test/restore_tests.h"
-#include "proto/level.h"
 #include "storage/state/cluster/cluster.h"
 
 #define CHANGE_TIMEOUT_MS 5000
@@ -75,18 +74,6 @@ static bool is_member(void *arg, uint64_t member)
     return found;
 }
 
-static unsigned feature_level(void *arg)
-{
-    const struct sr_backups *backups = arg;
-    Strongroom__Membership *membership = NULL;
-    if (sr_store_membership(backups->store, &membership, NULL) != SR_OK) {
-        return 0;
-    }
-    unsigned found = sr_cluster_feature_level(membership);
-    strongroom__membership__free_unpacked(membership, NULL);
-    return found;
-}
-
 static enum sr_api_error propose_backup(void *arg, const Strongroom__BackupChange *change)
 {
     const struct sr_backups *backups = arg;
@@ -128,7 +115,6 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .monotonic_ns = monotonic_ns,
                                 .rank = rank,
                                 .is_member = is_member,
-                                .feature_level = feature_level,
                                 .change = propose_backup,
                                 .erasure = propose_erasure,
                                 .audit = audit,
@@ -222,9 +208,6 @@ static void stop_both(struct sr_backups *backups)
 void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus)
 {
     backups->consensus = consensus;
-    /* Nothing is proposed before there is a catalogue, and that exists only once all members
-     * support it. */
-    sr_proposer_set_feature_level(backups->proposer, SR_FEATURE_LEVEL_BACKUP);
     sr_proposer_start(backups->proposer, consensus);
     start_both(backups);
 }

@@ -29,8 +29,6 @@ struct sr_backup_env {
     uint64_t (*monotonic_ns)(void *arg);
     enum sr_backup_rank (*rank)(void *arg);
     bool (*is_member)(void *arg, uint64_t member);
-    unsigned (*feature_level)(
-        void *arg); /* the cluster's feature level (proto/level.h); 0: not known */
     /* Propose @change, and wait until this node has applied it. */
     enum sr_api_error (*change)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */

@@ -11,7 +11,6 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
-#include "proto/level.h"
 
 /* How often to look, as a multiple of claim_timeout_ms. */
 #define CHECK_INTERVAL_FACTOR 10
@@ -56,12 +55,7 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
            missing ? "what was shipped is not there any more" : "what was missing is there again",
            "target=%s kind=%c sequence=%" PRIu64 " revision=%" PRId64, job->config->name, job->kind,
            sequence, incremental_until);
-    if (job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
-        (void)job_propose(job, &change); /* if this fails, the next look tries again */
-    } else if (missing && job->kind == SR_ARCHIVE_FULL && sequence > job->missing_sequence) {
-        job->missing_sequence = sequence;
-        atomic_store(&job->requested, true);
-    }
+    (void)job_propose(job, &change); /* if this fails, the next look tries again */
 }
 
 static void check_full_backups(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,

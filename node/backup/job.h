@@ -63,7 +63,6 @@ struct sr_backup_job {
     uint64_t checked_ns;          /* when we last checked that the backups still exist */
     uint64_t checked_sequence;    /* of the last incremental backup at that time */
     int64_t checked_revision;     /* likewise */
-    uint64_t missing_sequence;    /* the last missing one, while the catalogue cannot say so */
     uint64_t seen_sequence;       /* full: the newest in the catalogue, */
     uint64_t seen_ns;             /* and since when this node has known it */
     bool keys_checked;            /* full: we know for which keys the newest one is encrypted */

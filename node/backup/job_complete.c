@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/backup/job_internal.h"
-#include "proto/level.h"
 
 void job_pause(void)
 {
@@ -58,8 +57,7 @@ enum job_outcome job_outcome_of(const struct sr_backup_job *job, const struct sr
 static bool is_final_error(enum sr_api_error error)
 {
     return error == SR_API_BACKUP_CLAIM_LOST || error == SR_API_BACKUP_CATALOG_FULL ||
-           error == SR_API_BACKUP_INVALID || error == SR_API_BACKUP_NO_CATALOG ||
-           error == SR_API_BACKUP_LEVEL;
+           error == SR_API_BACKUP_INVALID || error == SR_API_BACKUP_NO_CATALOG;
 }
 
 static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
@@ -88,13 +86,9 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
     done.state_hash = bytes_of(backup->info.keyed_state, sizeof(backup->info.keyed_state));
     done.keep_claim = keep_claim;
     done.audit_until = backup->info.audit.head.number;
-    if (job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
-        done.since_revision = backup->info.header.since;
-        memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
-        done.keys = bytes_of(keys, sizeof(keys));
-    }
-    done.sets_entry_time =
-        job->kind == SR_ARCHIVE_FULL && job_has_feature_level(job, SR_FEATURE_LEVEL_LEASES);
+    done.since_revision = backup->info.header.since;
+    memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
+    done.keys = bytes_of(keys, sizeof(keys));
     for (;;) {
         enum sr_api_error error = job_propose(job, &change);
         if (error == SR_API_NONE || job_outcome_of(job, backup) == JOB_RECORDED) {

@@ -7,7 +7,6 @@
 
 #include "node/backup/job.h"
 #include "node/backup/job_internal.h"
-#include "proto/level.h"
 #include "storage/mvcc/audit/audit_table.h"
 
 uint64_t job_now_ns(const struct sr_backup_job *job)
@@ -60,13 +59,11 @@ static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__Back
 static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                              const Strongroom__BackupEntry *newest)
 {
-    const struct sr_backup_context *context = job->context;
     const char *name = job->config->name;
     const Strongroom__BackupChain *full = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
     const Strongroom__BackupChain *incremental =
         sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
-    if (!job->keys_checked &&
-        context->env.feature_level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
+    if (!job->keys_checked) {
         job->keys_checked = true;
         job->stale_keys_sequence = has_our_keys(job, full) ? 0 : newest->sequence;
     }

@@ -27,10 +27,6 @@ enum sr_api_error job_propose(const struct sr_backup_job *job, Strongroom__Backu
 /* Note a failure: count it, log @text, and wait before the next attempt, longer each time. */
 void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, const char *text);
 
-/* Whether all members support feature level @level (proto/level.h), so that its fields may be
- * used. */
-bool job_has_feature_level(const struct sr_backup_job *job, unsigned level);
-
 /* Check from time to time that the backups still exist. */
 void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 

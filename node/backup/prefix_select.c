@@ -8,14 +8,7 @@
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 #include "node/backup/prefix.h"
-#include "proto/level.h"
 #include "storage/encryption/aead.h"
-
-bool job_has_feature_level(const struct sr_backup_job *job, unsigned level)
-{
-    const struct sr_backup_env *env = &job->context->env;
-    return env->feature_level(env->arg) >= level;
-}
 
 static int propose_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                           uint64_t prefix_id, uint64_t after, struct sr_err *err)
@@ -36,12 +29,6 @@ static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__
                              uint64_t foreign_id, struct sr_err *err)
 {
     uint64_t prefix_id = 0;
-    if (!job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
-        return sr_err_set(err, SR_REJECTED,
-                          "what another key has signed lies at %016" PRIx64 ", and not all members "
-                          "know how to ship beside it: upgrade them",
-                          foreign_id);
-    }
     sr_random_bytes(&prefix_id, sizeof(prefix_id));
     prefix_id |= 1;
     int status = propose_prefix(job, claim, prefix_id, 0, err);
@@ -66,7 +53,7 @@ int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupC
     int status = sr_prefix_scan(job->target, prefix_id, job->kind, catalog, &found, err);
     if (status == SR_OK && found.has_foreign) {
         status = choose_new_prefix(job, claim, prefix_id, err);
-    } else if (status == SR_OK && job_has_feature_level(job, SR_FEATURE_LEVEL_TRUST)) {
+    } else if (status == SR_OK) {
         status = propose_prefix(job, claim, prefix_id, found.highest, err);
     }
     return status;

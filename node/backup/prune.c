@@ -22,7 +22,6 @@
 #include "node/backup/prefix.h"
 #include "node/backup/prune_internal.h"
 #include "node/backup/retention.h"
-#include "proto/level.h"
 #include "storage/state/audit/audit.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -248,8 +247,7 @@ static bool propose_prune(const struct prune *prune)
     request.incremental_before = prune->incremental_before;
     request.incremental_objects = prune->incremental_objects;
     request.incremental_bytes = prune->incremental_bytes;
-    request.incremental_until =
-        job_has_feature_level(prune->job, SR_FEATURE_LEVEL_TRUST) ? prune->incremental_revision : 0;
+    request.incremental_until = prune->incremental_revision;
     bool any = request.n_sequence > 0 || request.incremental_before > 0;
     enum sr_api_error error = any ? job_propose(prune->job, &change) : SR_API_NONE;
     if (error != SR_API_NONE) {

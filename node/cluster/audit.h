@@ -13,7 +13,7 @@
 /* What @config asks for. It points into @config. */
 Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config);
 
-/* One round of the member @self, in a cluster of feature level 7. It may wait for a commit. */
+/* One round of the member @self. It may wait for a commit. */
 void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct sr_store *store,
                           struct sr_proposer *proposer);
 

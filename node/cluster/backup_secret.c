@@ -10,7 +10,6 @@
 
 #include "base/log.h"
 #include "base/secret.h"
-#include "proto/level.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
 
@@ -37,7 +36,7 @@ static void log_result(enum sr_api_error error, const char *success_text, const 
 {
     if (error == SR_API_NONE) {
         sr_log(SR_LOG_INFO, "steward", success_text, "");
-    } else if (error != SR_API_STOPPED && error != SR_API_BACKUP_LEVEL) {
+    } else if (error != SR_API_STOPPED) {
         sr_log(SR_LOG_WARN, "steward", failure_text, "reason=\"%s\"", sr_api_error_text(error));
     }
 }
@@ -136,12 +135,11 @@ static void rotate_secret(const struct sr_controller_options *options, uint64_t 
 
 void sr_backup_secret_tick(struct sr_backup_secret_task *state,
                            const struct sr_controller_options *options, bool is_leader,
-                           unsigned feature_level, const Strongroom__Membership *membership)
+                           const Strongroom__Membership *membership)
 {
     const struct sr_controller_env *env = &options->env;
     uint64_t now_ms = env->now_ms(env->arg);
-    if (membership->epoch == 0 || now_ms < state->retry_after_ms ||
-        feature_level < SR_FEATURE_LEVEL_BACKUP) {
+    if (membership->epoch == 0 || now_ms < state->retry_after_ms) {
         return;
     }
     if (sr_store_catalog_epoch(options->store) == 0) {
@@ -155,8 +153,8 @@ void sr_backup_secret_tick(struct sr_backup_secret_task *state,
         }
         return;
     }
-    if (!is_leader || feature_level < SR_FEATURE_LEVEL_TRUST ||
-        state->checked_epoch == membership->epoch || !are_removals_committed(env, membership)) {
+    if (!is_leader || state->checked_epoch == membership->epoch ||
+        !are_removals_committed(env, membership)) {
         return;
     }
     uint64_t removed = removal_needing_rotation(options->store, membership);

@@ -16,10 +16,9 @@ struct sr_backup_secret_task {
     uint64_t checked_epoch;    /* the secret is good for the cluster record of this epoch */
 };
 
-/* One round. It may block for as long as env.offsite does. @feature_level is the cluster's
- * feature level. */
+/* One round. It may block for as long as env.offsite does. */
 void sr_backup_secret_tick(struct sr_backup_secret_task *state,
                            const struct sr_controller_options *options, bool is_leader,
-                           unsigned feature_level, const Strongroom__Membership *membership);
+                           const Strongroom__Membership *membership);
 
 #endif

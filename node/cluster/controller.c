@@ -17,7 +17,6 @@
 #include "node/cluster/consistency_check.h"
 #include "node/cluster/history.h"
 #include "node/cluster/zone_preference.h"
-#include "proto/level.h"
 #include "proto/rpc.pb-c.h"
 
 /* How long to wait after a change, before the next one. */
@@ -83,12 +82,8 @@ static unsigned lowest_feature_level(const struct sr_controller *controller,
 
 /* ---- Bootstrap and publishing ---- */
 
-/* The incarnation of @member for the record; 0 while some members could not read that field. */
 static uint64_t incarnation_of(const struct sr_controller *controller, uint64_t member)
 {
-    if (atomic_load(&controller->feature_level) < SR_FEATURE_LEVEL_TRUST) {
-        return 0;
-    }
     return member == controller->options.self
                ? controller->options.incarnation
                : env_of(controller)->incarnation_of(env_of(controller)->arg, member);
@@ -164,8 +159,8 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
 static void reconcile_membership(struct sr_controller *controller, uint64_t now_ms, bool is_leader,
                                  const Strongroom__Membership *membership)
 {
-    if (now_ms < controller->change_after_ms ||
-        atomic_load(&controller->feature_level) < SR_FEATURE_LEVEL_CLUSTER) {
+    /* The membership is created only after every initial member has reported its level. */
+    if (now_ms < controller->change_after_ms || atomic_load(&controller->feature_level) == 0) {
         return;
     }
     if (membership->epoch > 0) {
@@ -315,19 +310,15 @@ bool sr_controller_tick(struct sr_controller *controller)
         return false;
     }
     atomic_store(&controller->feature_level, lowest_feature_level(controller, membership));
-    env->set_feature_level(env->arg, atomic_load(&controller->feature_level));
     update_quarantine(controller);
     reconcile_membership(controller, now_ms, is_leader, membership);
-    sr_backup_secret_tick(&controller->backup_secret, &controller->options, is_leader,
-                          atomic_load(&controller->feature_level), membership);
+    sr_backup_secret_tick(&controller->backup_secret, &controller->options, is_leader, membership);
     update_space_alarm(controller, now_ms, membership);
-    if (membership->epoch > 0 &&
-        atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {
+    if (membership->epoch > 0) {
         sr_consistency_check_tick(&controller->consistency_check, &controller->options, now_ms,
                                   is_leader, membership);
     }
-    sr_history_tick(&controller->compactor, &controller->options, now_ms, is_leader,
-                    atomic_load(&controller->feature_level));
+    sr_history_tick(&controller->compactor, &controller->options, now_ms, is_leader);
     apply_zone_preference(controller, now_ms, is_leader, membership);
     bool has_membership = membership->epoch > 0;
     strongroom__membership__free_unpacked(membership, NULL);

@@ -42,8 +42,6 @@ struct sr_controller_env {
     enum sr_api_error (*backup)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*compact)(void *arg, int64_t revision);
     enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
-    /* The cluster's feature level. Called at each round. */
-    void (*set_feature_level)(void *arg, unsigned feature_level);
     /* Report a replica check to the leader, which may be this node. */
     void (*report)(void *arg, const struct sr_store_check *check);
     /* The newest report of each member. */

@@ -11,7 +11,6 @@
 #include "base/clock.h"
 #include "node/cluster/audit.h"
 #include "node/cluster/erasure.h"
-#include "proto/level.h"
 
 #define TICK_MS 1000
 /* While there is no record. Members cannot be changed without one, so it should come soon. */
@@ -110,12 +109,6 @@ static enum sr_api_error sample(void *arg, int64_t revision, uint64_t time_ms)
                                      loop->options.config->name, CHANGE_TIMEOUT_MS);
 }
 
-static void set_feature_level(void *arg, unsigned feature_level)
-{
-    const struct sr_controller_loop *loop = arg;
-    sr_proposer_set_feature_level(loop->options.proposer, feature_level);
-}
-
 static void report(void *arg, const struct sr_store_check *check)
 {
     const struct sr_controller_loop *loop = arg;
@@ -211,7 +204,6 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
                 .backup = backup,
                 .compact = compact,
                 .sample = sample,
-                .set_feature_level = set_feature_level,
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,
@@ -246,16 +238,13 @@ static void *run_rounds(void *arg)
             sr_controller_configure(loop->controller, &options);
         }
         tick_ms = sr_controller_tick(loop->controller) ? TICK_MS : BOOTSTRAP_TICK_MS;
-        if (sr_controller_feature_level(loop->controller) >= SR_FEATURE_LEVEL_AUDIT) {
-            sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
-                                 loop->options.proposer);
-        }
+        sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
+                             loop->options.proposer);
         Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
         trim_log(&loop->options);
         sr_store_set_audit_budget(loop->options.store, loop->options.config->audit.budget_bytes);
         sr_audit_update_metrics(loop->options.store, &wanted);
-        sr_erasure_task_tick(&loop->erasure, &loop->options,
-                             sr_controller_feature_level(loop->controller));
+        sr_erasure_task_tick(&loop->erasure, &loop->options);
     }
     return NULL;
 }

@@ -17,7 +17,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
-#include "proto/level.h"
 #include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
@@ -196,7 +195,7 @@ static void expire(const struct sr_controller_loop_options *node,
 }
 
 void sr_erasure_task_tick(struct sr_erasure_task *task,
-                          const struct sr_controller_loop_options *node, unsigned feature_level)
+                          const struct sr_controller_loop_options *node)
 {
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
@@ -204,12 +203,12 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
         return;
     }
     Strongroom__ErasureState *state = sr_store_erasure(node->store);
-    if (state->epoch > 0 || feature_level >= SR_FEATURE_LEVEL_AUDIT) {
-        configure(task, node, state);
-    }
+    configure(task, node, state);
     if (!sr_erasure_is_inherited(node->store, state)) {
         confirm(task, node, state);
-        if (info.is_leader && state->completed < state->erasures) {
+        /* Without the membership, there would seem to be no member to wait for. */
+        if (info.is_leader && state->completed < state->erasures &&
+            sr_store_membership_epoch(node->store) > 0) {
             complete(node, state);
         }
         if (info.is_leader) {

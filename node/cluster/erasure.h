@@ -21,8 +21,8 @@ struct sr_erasure_task {
     unsigned backoff_rounds; /* rounds before patterns that were refused are proposed again */
 };
 
-/* One round. @feature_level: the cluster's feature level. Blocks while it proposes. */
+/* One round. Blocks while it proposes. */
 void sr_erasure_task_tick(struct sr_erasure_task *task,
-                          const struct sr_controller_loop_options *node, unsigned feature_level);
+                          const struct sr_controller_loop_options *node);
 
 #endif

@@ -9,7 +9,6 @@
 #include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "proto/level.h"
 #include "storage/state/kv/revision_times.h"
 
 static void sample_revision(const struct sr_controller_options *options)
@@ -49,10 +48,9 @@ static void compact_history(struct sr_compactor *compactor,
 }
 
 void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
-                     uint64_t now_ms, bool is_leader, unsigned feature_level)
+                     uint64_t now_ms, bool is_leader)
 {
-    if (sr_compactor_sample_is_due(compactor, now_ms) && is_leader &&
-        feature_level >= SR_FEATURE_LEVEL_AUDIT) {
+    if (sr_compactor_sample_is_due(compactor, now_ms) && is_leader) {
         sample_revision(options);
     }
     compact_history(compactor, options, now_ms, is_leader);

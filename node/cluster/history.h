@@ -11,6 +11,6 @@
 
 /* One round, on the controller's thread. @now_ms is monotonic. It blocks while it proposes. */
 void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
-                     uint64_t now_ms, bool is_leader, unsigned feature_level);
+                     uint64_t now_ms, bool is_leader);
 
 #endif

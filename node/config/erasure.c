@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "node/config/validate.h"
-#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/subject.h"
 
@@ -21,10 +20,6 @@ int sr_config_validate_erasure(const struct sr_config_source *source,
                                     "must be like \"person/*/\": up to %d ASCII characters, a "
                                     "slash at the end, and stars as whole segments",
                                     SR_SUBJECT_PATTERN_BYTES_MAX);
-        }
-        if (config->cluster.feature_level < SR_FEATURE_LEVEL_AUDIT) {
-            return sr_config_reject(source, err, path, "needs cluster.feature_level %d",
-                                    SR_FEATURE_LEVEL_AUDIT);
         }
         for (unsigned k = 0; k < i; k++) {
             if (sr_subject_patterns_overlap(patterns[k], patterns[i])) {

@@ -156,6 +156,11 @@ void sr_config_apply_defaults(const struct sr_config_source *source, struct sr_c
         sr_config_source_find(source, "storage.keep_history_ms") == NULL) {
         config->storage.keep_history_ms = 0;
     }
+    /* Lets tests of rolling upgrades run this binary as if it were the next version. */
+    if (getenv("STRONGROOM_UNSAFE_TEST_NEXT_FEATURE_LEVEL") != NULL &&
+        sr_config_source_find(source, "cluster.feature_level") == NULL) {
+        config->cluster.feature_level = SR_FEATURE_LEVEL + 1;
+    }
     if (config->client.request_timeout_ms == 0) {
         config->client.request_timeout_ms =
             SR_REQUEST_TIMEOUT_MS + 2 * config->peer.election_timeout_ms;

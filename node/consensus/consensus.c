@@ -19,7 +19,6 @@
 #include "base/log.h"
 #include "node/consensus/loop.h"
 #include "proto/budgets.h"
-#include "proto/level.h"
 #include "proto/limits.h"
 
 /* ---- events from other threads and from the links ---- */

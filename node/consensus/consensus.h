@@ -100,7 +100,7 @@ void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index);
  * some seconds after @index is applied, also on an idle cluster. It takes longer while the log is
  * held: for a member that fetches a snapshot, or by sr_consensus_hold. A member that is down and
  * lacks these entries will need a snapshot. Returns whether they are forgotten: ask until they are,
- * and again after a start. Needs feature level 2. Does not block. Any thread. */
+ * and again after a start. Does not block. Any thread. */
 bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index);
 /* From the next tick on, keep the entries from @index on on disk. 0: no longer. There is one such
  * hold. Any thread. */

@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "proto/command.h"
-#include "proto/level.h"
 
 struct sr_proposer {
     pthread_mutex_t mutex; /* held by who proposes; guards sequence */
@@ -17,7 +16,6 @@ struct sr_proposer {
     uint64_t origin;
     uint64_t sequence;
     _Atomic(struct sr_consensus *) consensus; /* NULL: not started, or stopped */
-    atomic_uint feature_level;                /* the cluster's feature level */
 };
 
 struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
@@ -162,9 +160,6 @@ enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
                                      unsigned timeout_ms)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    if (atomic_load(&proposer->feature_level) < SR_FEATURE_LEVEL_BACKUP) {
-        return SR_API_BACKUP_LEVEL;
-    }
     command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
     command.backup = unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
@@ -219,19 +214,10 @@ enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *op
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditEvent note = STRONGROOM__V1__AUDIT_EVENT__INIT;
-    unsigned feature_level = atomic_load(&proposer->feature_level);
-    if (feature_level < SR_FEATURE_LEVEL_AUDIT) {
-        return feature_level == 0 ? SR_API_MEMBERSHIP_UNKNOWN : SR_API_NONE;
-    }
     note.operation = unconst(operation);
     note.outcome = unconst("ok");
     note.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, unconst(detail)};
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
     change.event = &note;
     return sr_proposer_audit_change(proposer, &change, actor, timeout_ms);
-}
-
-void sr_proposer_set_feature_level(struct sr_proposer *proposer, unsigned feature_level)
-{
-    atomic_store(&proposer->feature_level, feature_level);
 }

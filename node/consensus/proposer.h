@@ -33,12 +33,11 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
                                      const Strongroom__ClusterChange *change, const char *actor,
                                      unsigned timeout_ms);
 
-/* The same for the backup catalogue. BACKUP_LEVEL: nothing was proposed, because the cluster's
- * feature level is too low. Some member could not apply the change, and would have to stop. */
+/* The same for the backup catalogue. */
 enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
                                      const Strongroom__BackupChange *change, const char *actor,
                                      unsigned timeout_ms);
-/* The same for the record of erasures. The caller knows that the feature level allows it. */
+/* The same for the record of erasures. */
 enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
                                       const Strongroom__ErasureChange *change, const char *actor,
                                       unsigned timeout_ms);
@@ -49,16 +48,13 @@ enum sr_api_error sr_proposer_revision_time(struct sr_proposer *proposer, int64_
 /* The same for a compaction to @revision, as a client asks for it. */
 enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,
                                       const char *actor, unsigned timeout_ms);
-/* The same for the audit log. The cluster must act at feature level 7. */
+/* The same for the audit log. */
 enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
                                            const Strongroom__V1__AuditChange *change,
                                            const char *actor, unsigned timeout_ms);
 /* Put an event into the audit log: @operation as "node.unseal", and a @detail without secrets. NONE
- * also while the audit is off. MEMBERSHIP_UNKNOWN: the feature level is not known yet. */
+ * also while the audit is off. */
 enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,
                                     const char *detail, const char *actor, unsigned timeout_ms);
-/* The controller says at which feature level the cluster acts. 0, as at first: not known. Any
- * thread. */
-void sr_proposer_set_feature_level(struct sr_proposer *proposer, unsigned feature_level);
 
 #endif

@@ -15,12 +15,13 @@
 #include "base/check.h"
 #include "base/crc32.h"
 #include "base/file.h"
+#include "proto/level.h"
 
 #define PATH_BYTES (PATH_MAX + 8) /* the kernel rejects a path that was truncated */
 /* The value of the field "removed". The first versions wrote 1, even if only one other member had
  * said so. So 1 does not count. */
 #define REMOVED_PERMANENTLY 2
-#define FORMAT_NUMBER       1
+#define FORMAT_NUMBER       2
 #define FORMAT_TEXT_MAX     1024
 #define NAME_FIELD          "\ncluster_name="
 #define CHECKSUM_LINE       "crc32=%08" PRIx32
@@ -131,6 +132,9 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
         !read_field(text, "member", 16, &dir->member_id) ||
         !read_field(text, "started", 10, &started)) {
         return sr_err_set(err, SR_CORRUPT, "%s/format is cut or damaged", dir->path);
+    }
+    if (format < FORMAT_NUMBER) {
+        return sr_err_set(err, SR_FORMAT, "data_dir %s was " SR_OLD_FORMAT_HINT, dir->path);
     }
     if (incompatible != 0) {
         return sr_err_set(err, SR_FORMAT,

@@ -60,7 +60,7 @@ static int propose_new_secret(struct sr_rotation *rotation,
 int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
     Strongroom__BackupCatalog *catalog = NULL;
-    int status = sr_rotation_check_level(rotation, err);
+    int status = sr_rotation_check_membership(rotation, err);
     status = status == SR_OK ? sr_store_catalog(rotation->options.store, &catalog, err) : status;
     if (status == SR_OK) {
         status = catalog->epoch > 0

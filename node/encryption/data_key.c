@@ -28,7 +28,7 @@ static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change c
 
 int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    int status = sr_rotation_check_level(rotation, err);
+    int status = sr_rotation_check_membership(rotation, err);
     /* The next frame will begin a segment, and should not wait for one. */
     status = status == SR_OK ? sr_raftlog_prepare(rotation->options.log, err) : status;
     status = status == SR_OK ? change_keyring(rotation, SR_KEYRING_ROTATE, actor, err) : status;

@@ -7,6 +7,7 @@
 
 #include "node/encryption/reencrypt.h"
 #include "node/encryption/rotation.h"
+#include "storage/state/cluster/cluster.h"
 
 struct sr_rotation {
     struct sr_rotation_options options;
@@ -62,8 +63,8 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err);
 
 /* rotation.c */
-/* SR_REJECTED: the cluster's feature level is too low for new keys. */
-int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err);
+/* Returns SR_REJECTED until the cluster has its membership, which holds the restart lock. */
+int sr_rotation_check_membership(const struct sr_rotation *rotation, struct sr_err *err);
 /* The outcome of a proposal as SR_OK or SR_AGAIN. */
 int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err);
 

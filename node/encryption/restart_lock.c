@@ -91,7 +91,7 @@ static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
                sr_rotation_now_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
         status = sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
     } else {
-        status = sr_rotation_check_level(rotation, err) == SR_OK
+        status = sr_rotation_check_membership(rotation, err) == SR_OK
                      ? check_safe_to_restart(rotation, membership, err)
                      : SR_AGAIN;
     }

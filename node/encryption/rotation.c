@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "base/thread.h"
 #include "node/encryption/internal.h"
-#include "proto/level.h"
 
 #define ROUND_MS  250
 #define SECOND_MS UINT64_C(1000)
@@ -20,12 +19,11 @@
 /* It outlives the start that follows it. Otherwise the node would start anew again and again. */
 static struct sr_err install_failure;
 
-int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err)
+int sr_rotation_check_membership(const struct sr_rotation *rotation, struct sr_err *err)
 {
-    return sr_controller_feature_level(rotation->options.controller) >= SR_FEATURE_LEVEL_AUDIT
+    return sr_store_membership_epoch(rotation->options.store) > 0
                ? SR_OK
-               : sr_err_set(err, SR_REJECTED, "not all members are known to be at feature level %d",
-                            SR_FEATURE_LEVEL_AUDIT);
+               : sr_err_set(err, SR_REJECTED, "%s", sr_api_error_text(SR_API_MEMBERSHIP_UNKNOWN));
 }
 
 int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err)
@@ -48,11 +46,11 @@ static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int
     }
 }
 
-/* A node that has just started does not know the cluster's feature level yet. */
-static void await_level(struct sr_rotation *rotation)
+/* Waits briefly for the membership of a cluster that has just been created. */
+static void await_membership(struct sr_rotation *rotation)
 {
     while (!atomic_load(&rotation->stop) &&
-           sr_controller_feature_level(rotation->options.controller) == 0 &&
+           sr_store_membership_epoch(rotation->options.store) == 0 &&
            sr_rotation_now_ms() - rotation->started_ms < 3 * SECOND_MS) {
         (void)sr_clock_sleep(ROUND_MS, &rotation->stop);
     }
@@ -63,7 +61,7 @@ int sr_rotation_rotate(struct sr_rotation *rotation, enum sr_key_kind kind, cons
 {
     sr_check(kind <= SR_BACKUP_SECRET_KEY);
     pthread_mutex_lock(&rotation->rotate_mutex);
-    await_level(rotation);
+    await_membership(rotation);
     int status = atomic_load(&rotation->stop) ? sr_rotation_outcome(SR_API_STOPPED, err)
                  : kind == SR_MASTER_KEY      ? sr_master_key_rewrap(rotation, actor, err)
                  : kind == SR_DATA_KEY        ? sr_data_key_rotate(rotation, actor, err)
@@ -96,7 +94,7 @@ static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *e
 {
     struct sr_consensus_info info;
     sr_consensus_info(rotation->options.consensus, &info);
-    if (!info.is_leader || sr_rotation_check_level(rotation, err) != SR_OK) {
+    if (!info.is_leader || sr_rotation_check_membership(rotation, err) != SR_OK) {
         return SR_OK;
     }
     int status = sr_backup_secret_backfill_time(rotation, err);

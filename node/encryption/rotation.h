@@ -6,7 +6,6 @@
 #ifndef SR_NODE_ENCRYPTION_ROTATION_H
 #define SR_NODE_ENCRYPTION_ROTATION_H
 
-#include "node/cluster/controller.h"
 #include "node/cluster/defragment_queue.h"
 #include "node/consensus/proposer.h"
 #include "node/datadir/datadir.h"
@@ -21,7 +20,6 @@ struct sr_rotation_options {
     struct sr_raftlog *log;
     struct sr_consensus *consensus;
     struct sr_proposer *proposer;
-    const struct sr_controller *controller;
     struct sr_defragment_queue *defragment; /* served by the same thread, with the same copy */
     const atomic_bool *stopping;            /* the node is shutting down */
     /* The state is resealed, and it is this node's turn: stop gracefully, and start again. Called
@@ -36,7 +34,7 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
 void sr_rotation_set_serving(struct sr_rotation *rotation);
 /* Go on with @config, which outlives the rotation. Reads files. Any thread but a loop. */
 void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config *config);
-/* End the thread, and refuse changes. After the proposer has stopped, and before the controller and
+/* End the thread, and refuse changes. After the proposer has stopped, and before
  * consensus do. NULL is fine. */
 void sr_rotation_stop(struct sr_rotation *rotation);
 /* Right before store and log are closed. After on_reencrypted, and if the node @is_healthy, this

@@ -15,7 +15,7 @@
 #include "base/err.h"
 #include "proto/peer.pb-c.h"
 
-#define SR_PEER_FORMAT 1
+#define SR_PEER_FORMAT 2
 /* With it TLS refuses a client of the API that comes to this port by mistake. */
 #define SR_PEER_ALPN "strongroom-peer"
 /* Flags of the hello; there are none yet. A change that old versions may ignore gets a bit in the

@@ -73,7 +73,7 @@ static int check_incremental_header(struct sr_archive_check *check, struct sr_by
         info->until != expected->revision) {
         return header_mismatch(err);
     }
-    check->request_revision = info->since + !header.has_since;
+    check->request_revision = info->since;
     check->has_leases = header.has_leases;
     check->info.audit = info->audit;
     check->audit = info->audit.base;

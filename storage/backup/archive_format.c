@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "proto/level.h"
 #include "storage/encryption/hkdf.h"
 
 #define MAGIC        "SRARCHIV"
@@ -63,6 +64,9 @@ int sr_archive_header_unpack(const uint8_t *data, struct sr_archive_header *ret,
     incompatible = sr_read_u32(&reader);
     if (!sr_bytes_equal(magic, (struct sr_bytes){(const uint8_t *)MAGIC, MAGIC_BYTES})) {
         return sr_err_set(err, SR_CORRUPT, "no header of an archive");
+    }
+    if (format < SR_ARCHIVE_FORMAT) {
+        return sr_err_set(err, SR_FORMAT, "the backup was " SR_OLD_FORMAT_HINT);
     }
     if (format != SR_ARCHIVE_FORMAT || incompatible != 0) {
         return sr_err_set(err, SR_FORMAT, "an archive of format %u, features 0x%x",

@@ -16,7 +16,7 @@
 #include "storage/backup/archive.h"
 #include "storage/encryption/aead.h"
 
-#define SR_ARCHIVE_FORMAT       1
+#define SR_ARCHIVE_FORMAT       2
 #define SR_ARCHIVE_PREFIX_BYTES 4 /* of a piece */
 #define SR_ARCHIVE_LAST         UINT32_C(0x80000000)
 /* The window that a zstd reader needs, as a power of two: 2 MiB. */

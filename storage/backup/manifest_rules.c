@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "proto/level.h"
 #include "proto/limits.h"
 #include "storage/encryption/curves.h"
 
@@ -67,6 +68,9 @@ static bool is_text(const char *text)
 
 static int check_format(uint32_t format, uint32_t incompatible, struct sr_err *err)
 {
+    if (format < SR_MANIFEST_FORMAT) {
+        return sr_err_set(err, SR_FORMAT, "the backup was " SR_OLD_FORMAT_HINT);
+    }
     if (format != SR_MANIFEST_FORMAT || incompatible != 0) {
         return sr_err_set(err, SR_FORMAT,
                           "it is of format %u with features 0x%x, which this "

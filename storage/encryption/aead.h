@@ -65,8 +65,6 @@ enum {
     SR_DOMAIN_ARCHIVE = 9,      /* pieces of an archive */
     SR_DOMAIN_ARCHIVE_KEY = 10, /* keys of archives, wrapped */
     SR_DOMAIN_LEASE = 11,
-    SR_DOMAIN_SHORT_RECORD = 12, /* this and the next: as the first two, in the short form */
-    SR_DOMAIN_SHORT_HEADER = 13,
     SR_DOMAIN_AUDIT = 14,          /* blocks of the audit log */
     SR_DOMAIN_SUBJECT_FILE = 16,   /* the subjects' keys on a node */
     SR_DOMAIN_SUBJECT_OBJECT = 17, /* the same at a target */

@@ -93,19 +93,13 @@ static int put_log(struct flush *flush, struct sr_err *err)
     return status;
 }
 
-static int choose_format(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
-{
-    lmdb->is_short = atomic_load(&lmdb->may_shorten);
-    return lmdb->is_short ? sr_lmdb_format_add(lmdb, txn, SR_STORE_SHORT, err) : SR_OK;
-}
-
 static int fill(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
     uint8_t packed[SR_STATE_BYTES];
-    int status = choose_format(&store->lmdb, flush->txn, err);
+    int status = SR_OK;
 
-    if (status == SR_OK && flush->memtable != NULL) {
+    if (flush->memtable != NULL) {
         flush->state = flush->memtable->state;
         status = put_log(flush, err);
         if (status == SR_OK) {

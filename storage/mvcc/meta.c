@@ -87,7 +87,7 @@ static int read_clock(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_re
     int status = sr_meta_plaintext_size(decryptor->lmdb, txn, SR_REQUEST_CLOCK_NAME, &size, err);
 
     if (status == SR_NOT_FOUND) {
-        return SR_OK; /* it does not run yet */
+        return SR_OK; /* nothing has been flushed yet */
     }
     if (status == SR_OK) {
         status = sr_meta_get_decrypted(decryptor, txn, SR_REQUEST_CLOCK_NAME, packed,

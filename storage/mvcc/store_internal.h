@@ -150,7 +150,7 @@ void sr_apply_context_free(struct sr_apply_context *apply_context); /* at close;
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction);
 void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
                    const struct sr_compaction *compaction, int64_t indexed);
-/* The name of state.requests in `meta`. It is there only while the clock runs. */
+/* The name of state.requests in `meta`. */
 #define SR_REQUEST_CLOCK_NAME "requests"
 /* The name of state.leases_granted. It is there only once that is above 0. */
 #define SR_LEASES_GRANTED_NAME "leases"

@@ -32,8 +32,7 @@ _Static_assert(SR_BATCH_BYTES_MAX <= SR_SNAPSHOT_CHUNK_BYTES_MAX, "a chunk holds
 /* The flags of the parts that the header has. */
 static uint32_t flags_of(const struct sr_snapshot_header *header)
 {
-    uint32_t flags = header->state.requests.is_running ? SR_SNAPSHOT_FLAG_CLOCK : 0;
-    flags |= header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
+    uint32_t flags = header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
     flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
     flags |= header->state.subjects.epoch > 0 ? SR_SNAPSHOT_FLAG_SUBJECTS : 0;
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
@@ -46,8 +45,7 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
 
 static uint32_t known_flags(void)
 {
-    uint32_t flags = SR_SNAPSHOT_FLAG_CLOCK | SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT |
-                     SR_SNAPSHOT_FLAG_SUBJECTS;
+    uint32_t flags = SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT | SR_SNAPSHOT_FLAG_SUBJECTS;
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         sr_check((flags & sr_system_record_types[id].snapshot_flag) == 0);
         flags |= sr_system_record_types[id].snapshot_flag;
@@ -108,9 +106,7 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
     sr_buf_append_u16(out, state->configuration_size);
     sr_buf_append(out, state->configuration, state->configuration_size);
     pack_system_records(header, out);
-    if (state->requests.is_running) {
-        sr_request_clock_pack(&state->requests, sr_buf_extend(out, SR_REQUEST_CLOCK_BYTES));
-    }
+    sr_request_clock_pack(&state->requests, sr_buf_extend(out, SR_REQUEST_CLOCK_BYTES));
     if (state->leases_granted > 0) {
         sr_buf_append_u64(out, state->leases_granted);
         sr_buf_append_u64(out, header->lease_count);
@@ -153,9 +149,8 @@ static bool is_valid(const struct sr_snapshot_header *header)
     return state->applied_index > 0 && state->configuration_index <= state->applied_index &&
            state->revision >= 1 && state->revision < SR_SNAPSHOT_END &&
            state->compact_revision >= -1 && state->compact_revision <= state->revision &&
-           header->request_count <=
-               (state->requests.is_running ? SR_DEDUP_TIMED_ENTRIES_MAX : SR_DEDUP_ENTRIES_MAX) &&
-           (!state->requests.is_running || header->request_first == state->requests.first) &&
+           header->request_count <= SR_DEDUP_TIMED_ENTRIES_MAX &&
+           header->request_first == state->requests.first &&
            header->request_first <= UINT64_MAX - header->request_count &&
            header->lease_count <= state->leases_granted && header->lease_count <= SR_LEASES_MAX;
 }
@@ -166,7 +161,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
     struct sr_snapshot_header header = {0};
     struct sr_state *state = &header.state;
-    uint8_t clock[SR_REQUEST_CLOCK_BYTES];
+    uint8_t clock[SR_REQUEST_CLOCK_BYTES] = {0};
     uint32_t features = 0;
     int status = check_start(&reader, &features, err);
 
@@ -189,10 +184,8 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     }
     sr_read_copy(&reader, state->configuration, state->configuration_size);
     read_system_records(&reader, features, &header);
-    if ((features & SR_SNAPSHOT_FLAG_CLOCK) != 0) {
-        sr_read_copy(&reader, clock, sizeof(clock));
-        status = sr_request_clock_unpack(clock, &state->requests, err);
-    }
+    sr_read_copy(&reader, clock, sizeof(clock));
+    status = sr_request_clock_unpack(clock, &state->requests, err);
     if ((features & SR_SNAPSHOT_FLAG_LEASES) != 0) {
         state->leases_granted = sr_read_u64(&reader);
         header.lease_count = sr_read_u64(&reader);

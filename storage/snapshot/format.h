@@ -10,7 +10,7 @@
  *                size u16 and configuration;
  *                the cluster record; with incompatible flag 1 also the backup catalogue: each as
  *                size u32 and packed record (empty: none), then its secret, if it has one;
- *                with incompatible flag 2: the clock of remembered requests
+ *                the clock of remembered requests
  *                (storage/mvcc/dedup/request_clock.h);
  *                with incompatible flag 4: leases ever granted u64, those that there are u64;
  *                with incompatible flag 64: base and head of the audit log, each number u64 and
@@ -39,17 +39,12 @@
 #include "storage/mvcc/memtable/memtable.h"
 #include "storage/snapshot/snapshot.h"
 
-#define SR_SNAPSHOT_FORMAT     1
+#define SR_SNAPSHOT_FORMAT     2
 #define SR_SNAPSHOT_CHUNK_FILL ((size_t)1024 * 1024)
 
-/* An incompatible flag: the state remembers requests for a limited time. It needs feature level 4.
- * The other flags belong to the parts of the state. */
-#define SR_SNAPSHOT_FLAG_CLOCK 2u
-/* Another: leases were granted. It needs feature level 5. */
-#define SR_SNAPSHOT_FLAG_LEASES 4u
-/* Another: there is an audit log. It needs feature level 7. */
-#define SR_SNAPSHOT_FLAG_AUDIT 64u
-/* Another: the keys of subjects follow. It needs feature level 7. */
+/* Incompatible flags for the optional sections. The system records define further ones. */
+#define SR_SNAPSHOT_FLAG_LEASES   4u
+#define SR_SNAPSHOT_FLAG_AUDIT    64u
 #define SR_SNAPSHOT_FLAG_SUBJECTS 256u
 
 enum sr_snapshot_kind {

@@ -7,8 +7,7 @@
 
 #define MAGIC       "SRCHANGE"
 #define MAGIC_BYTES 8
-#define FLAGS_KNOWN                                                                                \
-    (SR_INCREMENTAL_FLAG_SINCE | SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_AUDIT)
+#define FLAGS_KNOWN (SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_AUDIT)
 
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
 {
@@ -18,8 +17,7 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
     sr_buf_append(out, MAGIC, MAGIC_BYTES);
     sr_buf_append_u32(out, SR_INCREMENTAL_FORMAT);
     sr_buf_append_u32(out, 0);
-    sr_buf_append_u32(out, (header->has_since ? SR_INCREMENTAL_FLAG_SINCE : 0) |
-                               (header->has_leases ? SR_INCREMENTAL_FLAG_LEASES : 0) |
+    sr_buf_append_u32(out, (header->has_leases ? SR_INCREMENTAL_FLAG_LEASES : 0) |
                                (header->has_audit ? SR_INCREMENTAL_FLAG_AUDIT : 0));
     sr_buf_append_u64(out, header->cluster_id);
     sr_buf_append_u64(out, (uint64_t)info->since);
@@ -56,7 +54,6 @@ static int check_start(struct sr_reader *reader, struct sr_incremental_header *r
         return sr_err_set(err, SR_FORMAT, "changes of format %u, features 0x%x", (unsigned)format,
                           (unsigned)incompatible);
     }
-    ret->has_since = (incompatible & SR_INCREMENTAL_FLAG_SINCE) != 0;
     ret->has_audit = (incompatible & SR_INCREMENTAL_FLAG_AUDIT) != 0;
     ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
     return SR_OK;

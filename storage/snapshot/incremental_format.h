@@ -15,32 +15,27 @@
  *   'M' mark     revision u64, time u64: the store had the versions that follow, up to this
  *                revision, at this time
  *   'V' versions all of them, of every revision after since and up to until
- *   'R' requests those answered at a revision after since and up to until;
- *                with incompatible flag 1 also those answered at since
+ *   'R' requests those that completed at a revision from since to until
  *   'T' trailer  requests u64, versions u64, bytes of the chunks before u64
  *
- * Flag 1 exists because a request that changes nothing does not raise the revision. It may have
- * been answered at since, but after the previous backup was made.
+ * Requests at since are included because a request that changes nothing does not raise the
+ * revision. It may have been answered at since, but after the previous backup was made.
  */
 #ifndef SR_STORAGE_SNAPSHOT_INCREMENTAL_FORMAT_H
 #define SR_STORAGE_SNAPSHOT_INCREMENTAL_FORMAT_H
 
 #include "storage/snapshot/incremental.h"
 
-#define SR_INCREMENTAL_FORMAT 1
+#define SR_INCREMENTAL_FORMAT 2
 
-/* An incompatible flag. It needs feature level 4. */
-#define SR_INCREMENTAL_FLAG_SINCE 1u
-/* Another, of feature level 5. */
+/* Incompatible flags for the optional sections. */
 #define SR_INCREMENTAL_FLAG_LEASES 2u
-/* Another, of feature level 7. */
-#define SR_INCREMENTAL_FLAG_AUDIT 64u
+#define SR_INCREMENTAL_FLAG_AUDIT  64u
 
 enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C', SR_INCREMENTAL_MARKER = 'M' };
 
 struct sr_incremental_header {
     uint64_t cluster_id;
-    bool has_since; /* requests that were answered at since are included */
     bool has_leases;
     bool has_audit;
     struct sr_audit_span audit_log; /* all of it */

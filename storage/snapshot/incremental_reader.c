@@ -123,7 +123,6 @@ static void fill_header(struct sr_incremental_reader *reader)
 {
     struct sr_incremental_header header = {
         .cluster_id = reader->cluster_id,
-        .has_since = reader->has_since,
         .has_leases = reader->leases.size > 0,
         .has_audit = reader->audit_log.head.number > 0,
         .audit_log = reader->audit_log,

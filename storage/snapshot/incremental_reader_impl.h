@@ -34,7 +34,6 @@ struct sr_incremental_reader {
     struct sr_buf audit_record;
     uint64_t audit_after; /* the last entry that was read */
     enum step step;
-    bool has_since;       /* see struct sr_incremental_header */
     struct sr_buf leases; /* struct sr_lease of each; all are read at the beginning */
     size_t lease;         /* the next one */
     bool exhausted;       /* there are no more versions up to the mark */

@@ -7,7 +7,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "proto/level.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/incremental_reader_impl.h"
@@ -111,16 +110,6 @@ static void select_markers(struct sr_incremental_reader *reader,
     reader->markers[reader->marker_count++] = last;
 }
 
-/* Whether every member supports feature level @level. Without a cluster record only this node reads
- * the stream. */
-static bool has_feature_level(struct sr_store *store, unsigned level)
-{
-    struct sr_system_record *cluster = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
-    bool supported = cluster == NULL || cluster->cached[SR_CLUSTER_FEATURE_LEVEL] >= level;
-    sr_system_record_unref(cluster);
-    return supported;
-}
-
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
                                const struct sr_time_marker *markers, size_t marker_count,
                                uint64_t time_ms, struct sr_incremental_reader **ret,
@@ -144,10 +133,8 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
         status = load_state(reader, view, bounds.until_max, err);
     }
     if (status == SR_OK) {
-        reader->has_since = has_feature_level(store, SR_FEATURE_LEVEL_TRUST);
-        status =
-            sr_snapshot_requests_find(store, view, info->since + !reader->has_since, info->until,
-                                      &reader->position.request, &reader->request_end, err);
+        status = sr_snapshot_requests_find(store, view, info->since, info->until,
+                                           &reader->position.request, &reader->request_end, err);
     }
     if (status == SR_OK) {
         status = sr_snapshot_leases_read_since(view, info->since, &reader->leases, err);

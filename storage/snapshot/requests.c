@@ -147,15 +147,7 @@ int sr_snapshot_requests_retained(struct sr_store *store, struct sr_view *view,
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status;
     }
-    if (clock->is_running) { /* what is forgotten may not be removed yet */
-        *ret_count = last < clock->first ? 0 : last - clock->first + 1;
-        return SR_OK;
-    }
-    *ret_first = first;
-    *ret_count = last - first + 1;
-    if (*ret_count > SR_DEDUP_ENTRIES_MAX) {
-        *ret_first += *ret_count - SR_DEDUP_ENTRIES_MAX;
-        *ret_count = SR_DEDUP_ENTRIES_MAX;
-    }
+    /* Expired entries may not have been deleted yet. */
+    *ret_count = last < clock->first ? 0 : last - clock->first + 1;
     return SR_OK;
 }

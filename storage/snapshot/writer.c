@@ -58,7 +58,7 @@ static int put_header(struct sr_snapshot_writer *writer, struct sr_bytes data, s
     if (status == SR_OK) {
         status = sr_snapshot_id(data, writer->position.id, err);
     }
-    if (status == SR_OK && writer->point.state.requests.is_running) {
+    if (status == SR_OK) {
         writer->store->apply.requests = writer->point.state.requests;
         sr_requests_start(writer->store);
     }

@@ -47,12 +47,6 @@ int sr_snapshot_writer_use_header(struct sr_snapshot_writer *writer, struct sr_b
     if (status == SR_OK && writer->point.cluster_id != wanted) {
         return sr_err_set(err, SR_REJECTED, "it is of another cluster");
     }
-    if (status == SR_OK) {
-        sr_membership_select_format(
-            writer->store, writer->new_cluster != NULL
-                               ? writer->new_cluster->membership
-                               : writer->point.system_records[SR_SYSTEM_MEMBERSHIP].packed);
-    }
     return status;
 }
 

@@ -22,7 +22,6 @@
 #include "base/clock.h"
 #include "proto/batch.h"
 #include "proto/command.h"
-#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/put_command.h"
 #include "storage/mvcc/dedup/request_ids.h"
@@ -82,9 +81,14 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
 {
     struct sr_apply_context *context = store->apply_context;
     const struct sr_system_record *cluster = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    if (cluster != NULL && cluster->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_TRUST) {
-        sr_requests_tick(store, command->wall_ms);
+    if (cluster != NULL &&
+        cluster->cached[SR_CLUSTER_FEATURE_LEVEL] > store->options.feature_level) {
+        return sr_err_set(
+            err, SR_FORMAT,
+            "this node is limited to feature level %u, but the cluster's feature level is %u",
+            store->options.feature_level, cluster->cached[SR_CLUSTER_FEATURE_LEVEL]);
     }
+    sr_requests_tick(store, command->wall_ms);
     bool wanted = sink != NULL && sink->wanted(sink->arg, command->origin);
     struct sr_outcome outcome = {
         .origin = command->origin, .sequence = command->sequence, .term = term};

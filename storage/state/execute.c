@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "proto/budgets.h"
 #include "proto/command.h"
-#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/validate.h"
 #include "storage/mvcc/dedup/request_ids.h"
@@ -158,8 +157,8 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
                                      : SR_OK;
 }
 
-/* An answer may have records, so it belongs to its user. The first try may have come before that
- * was so, or before authentication was on. SR_NOT_FOUND: remember the answer under @ret_name. */
+/* An answer may have records, so it belongs to its user. The first try may have come before
+ * authentication was on. SR_NOT_FOUND: remember the answer under @ret_name. */
 static int find_original_result(struct sr_store *store, const Strongroom__Command *command,
                                 struct sr_request_name *ret_name, struct sr_outcome *outcome,
                                 struct sr_err *err)
@@ -171,14 +170,9 @@ static int find_original_result(struct sr_store *store, const Strongroom__Comman
     if (status != SR_NOT_FOUND || command->user == NULL || *command->user->user == 0) {
         return status;
     }
-    const struct sr_system_record *cluster = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    struct sr_request_name user_name = {0};
-    status = sr_request_name(command, command->user->user, &user_name, err);
-    if (cluster != NULL && cluster->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
-        *ret_name = user_name;
-    }
+    status = sr_request_name(command, command->user->user, ret_name, err);
     return status == SR_OK
-               ? sr_requests_find(store, &user_name, command->request_digest, outcome, err)
+               ? sr_requests_find(store, ret_name, command->request_digest, outcome, err)
                : status;
 }
 

@@ -11,7 +11,7 @@ from attack.position import listen, shake_hands
 
 # Of strongroom.Envelope, in proto/peer.proto.
 HELLO, FORWARD, MEMBERS = 1, 7, 15
-FORMAT = 1
+FORMAT = 2
 
 
 def varint(value):

@@ -207,7 +207,6 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
         change.remove = draw_id(op[1]);
-        change.keep_leaving = (op[2] & 1) != 0;
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
         change.update = &drawn[0].address;

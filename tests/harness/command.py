@@ -10,7 +10,7 @@ import termios
 
 import pytest
 
-from harness.cluster import PATIENCE_S, STRONGROOM, Cluster, wait_for
+from harness.cluster import PATIENCE_S, STRONGROOM, Cluster
 
 
 class Terminal:
@@ -123,8 +123,6 @@ def sr(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("command"), 1)
     try:
         cluster.start()
-        wait_for(lambda: cluster.strongroom("lease", "grant", "1", check=False).returncode == 0,
-                 "the feature level of leases")
         yield Command(cluster)
     finally:
         cluster.close()

@@ -10,10 +10,15 @@ from harness.cluster import wait_for
 
 
 def set_level(node, level):
-    config = type(node).config(node)
-    config["cluster"]["feature_level"] = level
-    node.config = lambda: config
-    node.write_config()
+    """Makes the node support feature level 1, or the test-only level 2, from its next start."""
+    name = "STRONGROOM_UNSAFE_TEST_NEXT_FEATURE_LEVEL"
+    others = {key: value for key, value in node.environment.items() if key != name}
+    node.environment = {1: others, 2: {**others, name: "1"}}[level]
+
+
+def feature_level(cluster, node):
+    """Returns the cluster's feature level as the node reports it."""
+    return json.loads(cluster.strongroom("status", "--json", nodes=[node]).stdout)["feature_level"]
 
 
 def epoch(cluster):

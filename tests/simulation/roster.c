@@ -123,7 +123,6 @@ static void ask_of_one(struct world *world, struct member *member, size_t at, bo
         change.promote = at + 1;
     } else {
         change.remove = at + 1;
-        change.keep_leaving = true;
     }
     /* These commands bypass the rules of node/api. Several unconditional removals that wait for a
      * leader together could remove every member that has data. */

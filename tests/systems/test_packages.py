@@ -31,13 +31,10 @@ ROUTINES = {
 
 @pytest.fixture(scope="module", params=["bookworm", "trixie"])
 def site(request, tmp_path_factory):
-    """A cluster by install.md. On Debian 12 it has the version before."""
+    """A cluster by install.md."""
     with contextlib.ExitStack() as cleanup:
         site = Site(tmp_path_factory.mktemp(request.param), request.param, cleanup)
-        if site.suite == "bookworm":
-            sh(f"tests/systems/older {site.dir}/strongroom_0.deb; cp {site.dir}/*.deb {site.operator.root}/root/")
-        else:
-            site.operator.run("cp /opt/strongroom_*.deb .")
+        site.operator.run("cp /opt/strongroom_*.deb .")
         commands, began = blocks("install")[0], time.monotonic()
         site.operator.run(commands)
         site.operator.run("cp records/operator/{ca.crt,root.*} /srv; strongroom put ada penicillin", **CLIENT)
@@ -61,7 +58,7 @@ def test_the_program_of_the_tour(site):
 
 
 def test_upgrade_under_load(site):
-    """On Debian 13 it installs the same version again."""
+    """Installs the same version again."""
     sh(f"cp tests/systems/load.c {site.operator.root}/root")
     print(site.operator.run("""cc -o load load.c -lstrongroom; strongroom status
                                for i in 1 2 3 4; do ./load load$i >count$i 2>&1 & done""", **CLIENT))
@@ -135,8 +132,6 @@ def test_debug_reads_the_journal(site):
 
 
 def test_the_status_page_through_ssh(site):
-    if site.suite == "bookworm":
-        pytest.skip("its cluster is from an older init")
     tunnel = re.search(r"ssh -N -L .*", (ROOT / "docs/operations/monitoring.md").read_text())[0]
     assert "<title>Strongroom" in site.operator.run(f"""{tunnel} >/dev/null 2>&1 & trap "kill $!" EXIT
         timeout 60 bash -c 'until exec 3<>/dev/tcp/127.0.0.1/2382; do sleep 0.1; done
@@ -196,10 +191,8 @@ def test_keys(site):
 def test_users(site):
     node, commands = site.nodes[1], commands_in("users")
     typed = {"STRONGROOM_NEW_PASSWORD": "A rather long 1", "STRONGROOM_PASSWORD": "A rather long 1"}
-    is_required = "required: true" in (node.root / CONFIG[1:]).read_text()
-    assert is_required or site.suite == "bookworm"  # whose cluster is from an older init
-    if is_required:
-        commands.remove("strongroom user add root")
+    assert "required: true" in (node.root / CONFIG[1:]).read_text()
+    commands.remove("strongroom user add root")
     on = commands.index("strongroom auth enable") + 1
     disable, without_password, unlock, certify = commands[on:]
     enter("\n".join(commands[:on]), node, **typed)
@@ -209,7 +202,7 @@ def test_users(site):
     enter(f"strongroom user delete billing; {without_password}", node)
     site.operator.run(f"mkdir DIR; cp records/operator/ca.* DIR; {certify}\n"
                       "strongroom user passwd root --cert DIR/root.crt --key DIR/root.key", **CLIENT, **typed)
-    enter(f"! {disable}" if is_required else disable, node, **typed)
+    enter(f"! {disable}", node, **typed)
 
 
 def test_directory_target(site):

@@ -24,9 +24,8 @@ int audit_fail(const struct audit *audit)
         hint = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
         break;
     case SR_NOT_FOUND:
-        hint = audit->log.moved.target_count > 0
-                   ? "check --from, and run it again"
-                   : "set audit.enabled in the configuration; all members need feature level 7";
+        hint = audit->log.moved.target_count > 0 ? "check --from, and run it again"
+                                                 : "set audit.enabled in the configuration";
         break;
     case SR_KEY:
         hint = "add --recovery-key for a key that was in use when these entries were moved";

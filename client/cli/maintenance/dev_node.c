@@ -25,7 +25,6 @@
 #include "client/lib/strongroom.h"
 #include "proto/audit.pb-c.h"
 #include "proto/erasure.pb-c.h"
-#include "proto/level.h"
 #include "proto/strongroom.pb-c.h"
 
 #define DEFAULT_PORT     2379
@@ -298,8 +297,7 @@ static bool reports_ready(struct strongroom_bytes packed)
 {
     Strongroom__V1__MemberStatusResponse *status = strongroom__v1__member_status_response__unpack(
         NULL, packed.size, (const uint8_t *)packed.data);
-    bool is_ready =
-        status != NULL && status->epoch > 0 && status->feature_level >= SR_FEATURE_LEVEL_LEASES;
+    bool is_ready = status != NULL && status->epoch > 0 && status->feature_level > 0;
     strongroom__v1__member_status_response__free_unpacked(status, NULL);
     return is_ready;
 }

@@ -259,7 +259,7 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
     if (!is_on && api->env->audit.n_read_prefixes > 0 && observes_audited_keys(api, message)) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                      "strongroom: this read must be recorded, and the audit has not begun: try "
-                     "again, and see that all members run at feature level 7");
+                     "again");
         return false;
     }
     if (call->is_recorded || !is_on || (!is_flagged && !is_audited_read(api, message))) {

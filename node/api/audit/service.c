@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
-#include "proto/level.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/audit/audit_table.h"
 
@@ -68,12 +67,6 @@ void api_audit_apply_policy(struct sr_api *api, struct sr_call *call, ProtobufCM
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     (void)message;
-    if (!api_has_feature_level(api, SR_FEATURE_LEVEL_AUDIT)) {
-        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
-                     "strongroom: there is no audit log while a member runs a version that does "
-                     "not know it, or has not been seen yet: upgrade and start all of them");
-        return;
-    }
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
     change.replace = api_unconst(&api->env->audit);
     uint8_t random[SR_AUDIT_SALT_KEY_BYTES];

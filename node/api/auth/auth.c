@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/internal.h"
-#include "proto/level.h"
 
 /* ---- Changes ---- */
 
@@ -50,10 +49,6 @@ void api_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage 
 
 void api_auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__AuthChange *change)
 {
-    if (!api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
-        sr_call_fail_api(call, SR_API_LEASES_LEVEL);
-        return;
-    }
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
     command.auth = change;

@@ -12,7 +12,6 @@
 #include "node/api/auth/password_rules.h"
 #include "node/api/core/internal.h"
 #include "node/api/core/request_id.h"
-#include "proto/level.h"
 #include "proto/message.h"
 
 #define BCRYPT_BYTES 60
@@ -116,9 +115,7 @@ void api_user_password(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     char text[SR_PASSWORD_TEXT_MAX];
     char empty[] = "";
     call->is_secret = true;
-    if (!api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
-        sr_call_fail_api(call, SR_API_LEASES_LEVEL);
-    } else if (request.no_password) {
+    if (request.no_password) {
         propose_hash(api, call, &request, empty);
     } else if ((*request.password)[0] == 0 && (*request.hash)[0] != 0) {
         import_bcrypt(api, call, &request);

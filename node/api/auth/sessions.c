@@ -9,7 +9,6 @@
 #include "node/api/auth/auth.h"
 #include "node/api/core/internal.h"
 #include "proto/command.h"
-#include "proto/level.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 /* How often uses are told, at most. */
@@ -97,8 +96,7 @@ static void report_uses(struct sr_api *api)
 
 void api_sessions_tick(struct sr_api *api, uint64_t now_ns)
 {
-    if (now_ns < api->rules_checked_ns + SECOND_NS ||
-        !api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
+    if (now_ns < api->rules_checked_ns + SECOND_NS) {
         return;
     }
     api_access_refresh(api);

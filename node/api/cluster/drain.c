@@ -12,7 +12,6 @@
 #include "node/api/cluster/v1.h"
 #include "node/api/core/internal.h"
 #include "node/cluster/restart_lock.h"
-#include "proto/level.h"
 
 static void start_drain(struct sr_api *api, struct sr_call *call, bool forced)
 {
@@ -65,8 +64,7 @@ static void drain_member(struct sr_api *api, struct sr_call *call,
 {
     uint64_t self = api->env->member_id;
     const Strongroom__MemberInfo *member = api_membership_find(membership, self);
-    bool needs_lock = member != NULL && member->voter && !forced && membership->epoch > 0 &&
-                      api_has_feature_level(api, SR_FEATURE_LEVEL_AUDIT);
+    bool needs_lock = member != NULL && member->voter && !forced && membership->epoch > 0;
     if (needs_lock && !is_lock_available(api, call, membership)) {
         return;
     }

@@ -18,30 +18,17 @@
 #include "base/log.h"
 #include "node/api/core/internal.h"
 #include "node/cluster/restart_lock.h"
-#include "proto/level.h"
 
 #define TRIES_MAX 5
 /* How long an applied change may take to settle before it is answered. */
 #define ROLE_WAIT_NS UINT64_C(2000000000)
 
-enum sr_api_error api_change_allowed(const struct sr_api *api,
-                                     const Strongroom__Membership *membership)
-{
-    if (membership->epoch > 0) {
-        return SR_API_NONE; /* the record was only made once all members knew what it is */
-    }
-    const struct sr_api_env *env = api->env;
-    unsigned level = env->feature_level == NULL ? SR_FEATURE_LEVEL : env->feature_level(env->arg);
-    return level < SR_FEATURE_LEVEL_CLUSTER ? SR_API_CLUSTER_LEVEL : SR_API_MEMBERSHIP_UNKNOWN;
-}
-
 Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call)
 {
     Strongroom__Membership *membership = api_membership(api);
-    enum sr_api_error error = api_change_allowed(api, membership);
-    if (error != SR_API_NONE) {
+    if (membership->epoch == 0) {
         strongroom__membership__free_unpacked(membership, NULL);
-        sr_call_fail_api(call, error);
+        sr_call_fail_api(call, SR_API_MEMBERSHIP_UNKNOWN);
         return NULL;
     }
     return membership;
@@ -146,8 +133,6 @@ void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Memb
 {
     sr_check(params->finish != NULL && params->saved_result == NULL);
     change->expected_epoch = membership->epoch;
-    change->keep_leaving = change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE &&
-                           api_has_feature_level(api, SR_FEATURE_LEVEL_TRUST);
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
     command.cluster = change;

@@ -101,8 +101,6 @@ struct sr_buf *api_reply_buffer(struct sr_api *api);
  * and the call has been answered. */
 struct api_pending *api_propose(struct sr_api *api, struct sr_call *call,
                                 Strongroom__Command *command, enum api_pending_kind kind);
-/* Whether the cluster acts at feature level @level or above. False while that is not known. */
-bool api_has_feature_level(const struct sr_api *api, unsigned level);
 /* Whether this node's disk has room for puts: in its database and in its log. */
 bool api_has_space(const struct sr_api_env *env);
 /* Whether, besides, the alarms say that more than half of the voters' disks have room. */
@@ -158,9 +156,6 @@ bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *me
 void api_members_view_tick(struct sr_api *api);
 
 /* member_changes.c: changes of the members, for etcd's API and for strongroom.v1 */
-/* SR_API_NONE if members can be changed now, or else the reason why not. */
-enum sr_api_error api_change_allowed(const struct sr_api *api,
-                                     const Strongroom__Membership *membership);
 /* The cluster record, as from api_membership, if members can be changed now. NULL: they cannot, and
  * the call has been answered. */
 Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call);
@@ -251,8 +246,6 @@ void api_lease_grant(struct sr_api *api, struct sr_call *call, ProtobufCMessage 
 void api_lease_revoke(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 void api_lease_time_to_live(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 void api_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-/* Whether there are leases in this cluster, or can be. */
-bool api_has_leases(const struct sr_api *api);
 void api_propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change);
 /* Ask for a read index for @pending, and the leader for leases. False: the call has failed. */
 bool api_leases_read_index(struct sr_api *api, struct api_pending *pending, const int64_t *ids,

@@ -12,7 +12,6 @@
 #include "node/api/core/request_id.h"
 #include "node/api/erasure/erasure.h"
 #include "proto/command.h"
-#include "proto/level.h"
 #include "proto/validate.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -56,15 +55,12 @@ struct api_pending *api_propose(struct sr_api *api, struct sr_call *call,
     uint8_t request_id[SR_REQUEST_ID_BYTES];
     api_request_set_id(call, command, request_id);
     command->actor = api_unconst(call->actor);
-    if (api_audit_is_on(api) ||
-        (api->env->audit.enabled && api_has_feature_level(api, SR_FEATURE_LEVEL_AUDIT))) {
+    if (api_audit_is_on(api) || api->env->audit.enabled) {
         command->client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
     }
     Strongroom__Caller caller;
-    if (api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES)) {
-        api_fill_caller(api, call, &caller);
-        command->user = &caller;
-    }
+    api_fill_caller(api, call, &caller);
+    command->user = &caller;
     pending->is_anonymous = !sr_access_auth_state(api->access)->enabled;
     command->wall_ms = sr_clock_wall_ms();
     enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
@@ -130,19 +126,13 @@ void api_compact(struct sr_api *api, struct sr_call *call, ProtobufCMessage *mes
     (void)api_propose(api, call, &command, API_PENDING_WRITE);
 }
 
-bool api_has_feature_level(const struct sr_api *api, unsigned level)
-{
-    const struct sr_api_env *env = api->env;
-    return env->feature_level != NULL && env->feature_level(env->arg) >= level;
-}
-
 void api_propose_txn(struct sr_api *api, struct sr_call *call,
                      const Etcdserverpb__TxnRequest *request)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
     command.txn = api_unconst(request);
-    if (sr_txn_has_intervals(request) && api_has_feature_level(api, SR_FEATURE_LEVEL_TRUST)) {
+    if (sr_txn_has_intervals(request)) {
         command.txn_max_cost = SR_TXN_COST_MAX; /* it was weighed, but the state may have grown */
     }
     (void)api_propose(api, call, &command, API_PENDING_WRITE);

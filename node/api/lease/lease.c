@@ -5,16 +5,11 @@
  */
 #include "base/clock.h"
 #include "node/api/core/internal.h"
-#include "proto/level.h"
 #include "storage/mvcc/lease/leases.h"
 
 void api_lease_grant(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__LeaseGrantRequest *request = (Etcdserverpb__LeaseGrantRequest *)message;
-    if (!api_has_leases(api)) {
-        sr_call_fail_api(call, SR_API_LEASES_LEVEL);
-        return;
-    }
     if (!api_accepts_puts(api) || request->ttl > SR_LEASE_TTL_MAX) {
         sr_call_fail_api(call, request->ttl > SR_LEASE_TTL_MAX ? SR_API_LEASE_TTL_TOO_LARGE
                                                                : SR_API_NO_SPACE);
@@ -31,21 +26,11 @@ void api_lease_grant(struct sr_api *api, struct sr_call *call, ProtobufCMessage 
 
 void api_lease_revoke(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    if (!api_has_leases(api)) {
-        sr_call_fail_api(call, SR_API_LEASE_NOT_FOUND);
-        return;
-    }
     api_propose_lease(
         api, call,
         &(Strongroom__LeaseChange){PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
                                    .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE,
                                    .revoke = (Etcdserverpb__LeaseRevokeRequest *)message});
-}
-
-bool api_has_leases(const struct sr_api *api)
-{
-    return api_has_feature_level(api, SR_FEATURE_LEVEL_LEASES) ||
-           sr_leases_granted(api->env->store) > 0;
 }
 
 void api_propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change)
@@ -83,8 +68,7 @@ bool api_leases_read_index(struct sr_api *api, struct api_pending *pending, cons
     for (size_t i = 0; i < count; i++) {
         read->leases[i] = (struct sr_read_lease){.id = ids[i], .left_ms = SR_LEASE_UNKNOWN};
     }
-    /* A leader of an old version does not know the question. But then there are no leases. */
-    read->lease_count = api_has_leases(api) ? count : 0;
+    read->lease_count = count;
     if (sr_consensus_read(api->env->consensus, read)) {
         return true;
     }

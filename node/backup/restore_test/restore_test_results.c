@@ -26,8 +26,7 @@
 static bool is_final_error(enum sr_api_error error)
 {
     return error == SR_API_BACKUP_NOT_FOUND || error == SR_API_BACKUP_INVALID ||
-           error == SR_API_BACKUP_NO_CATALOG || error == SR_API_BACKUP_LEVEL ||
-           error == SR_API_STOPPED;
+           error == SR_API_BACKUP_NO_CATALOG || error == SR_API_STOPPED;
 }
 
 bool restore_test_publish(struct restore_test_job *job,

@@ -58,13 +58,8 @@ static void expire_samples(struct sr_request_clock *clock)
             clock->sample_count * sizeof(clock->samples[0]));
 }
 
-void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uint64_t first,
-                           uint64_t next)
+void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uint64_t next)
 {
-    if (!clock->is_running) {
-        *clock =
-            (struct sr_request_clock){.is_running = true, .latest_ms = wall_ms, .first = first};
-    }
     advance(clock, wall_ms);
     expire_samples(clock);
     add_sample(clock, next);
@@ -73,7 +68,7 @@ void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uin
 void sr_request_clock_pack(const struct sr_request_clock *clock,
                            uint8_t out[SR_REQUEST_CLOCK_BYTES])
 {
-    sr_check(clock->is_running && clock->sample_count <= SR_REQUEST_SAMPLES_MAX);
+    sr_check(clock->sample_count <= SR_REQUEST_SAMPLES_MAX);
     memset(out, 0, SR_REQUEST_CLOCK_BYTES);
     sr_put_u64(out, clock->now_ms);
     sr_put_u64(out + 8, clock->latest_ms);
@@ -89,8 +84,7 @@ void sr_request_clock_pack(const struct sr_request_clock *clock,
 int sr_request_clock_unpack(const uint8_t in[SR_REQUEST_CLOCK_BYTES], struct sr_request_clock *ret,
                             struct sr_err *err)
 {
-    struct sr_request_clock clock = {.is_running = true,
-                                     .now_ms = sr_get_u64(in),
+    struct sr_request_clock clock = {.now_ms = sr_get_u64(in),
                                      .latest_ms = sr_get_u64(in + 8),
                                      .earlier = sr_get_u32(in + 16),
                                      .sample_count = sr_get_u32(in + 20),

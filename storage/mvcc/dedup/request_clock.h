@@ -26,7 +26,6 @@
 #define SR_REQUEST_SAMPLES_MAX 32
 
 struct sr_request_clock {
-    bool is_running;    /* from feature level 4 on; before, the last ids are kept, by number */
     uint64_t now_ms;    /* how far the clock has run */
     uint64_t latest_ms; /* the latest date of a command */
     uint32_t earlier;   /* commands in a row whose dates are much earlier */
@@ -38,13 +37,10 @@ struct sr_request_clock {
     } samples[SR_REQUEST_SAMPLES_MAX];
 };
 
-/* Advance the clock for a command of @wall_ms. @next is the number that the next id gets. If the
- * clock does not run yet, it starts here with @first as the oldest id. */
-void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uint64_t first,
-                           uint64_t next);
+/* Advance the clock for a command of @wall_ms. @next is the number that the next id gets. */
+void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uint64_t next);
 
 #define SR_REQUEST_CLOCK_BYTES (8 + 8 + 4 + 4 + 8 + SR_REQUEST_SAMPLES_MAX * 16)
-/* Pack a clock that runs. */
 void sr_request_clock_pack(const struct sr_request_clock *clock,
                            uint8_t out[SR_REQUEST_CLOCK_BYTES]);
 /* SR_CORRUPT. */

@@ -17,18 +17,11 @@
 /* How many forgotten answers one transaction deletes. */
 #define REMOVED_MAX 100000
 
-/* The most that may be remembered at the current feature level. */
-static size_t capacity_of(const struct sr_store *store)
-{
-    return store->apply.requests.is_running ? store->options.timed_requests_max
-                                            : SR_DEDUP_ENTRIES_MAX;
-}
-
 void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
 {
     struct sr_requests *requests = store->requests;
     struct sr_request_clock *clock = &store->apply.requests;
-    sr_request_clock_tick(clock, wall_ms, requests->first, requests->next);
+    sr_request_clock_tick(clock, wall_ms, requests->next);
     while (requests->first < clock->first) {
         sr_request_ring_evict(requests);
     }
@@ -36,8 +29,7 @@ void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
 
 bool sr_requests_are_full(const struct sr_store *store)
 {
-    return store->apply.requests.is_running &&
-           sr_requests_count(store) >= store->options.timed_requests_max;
+    return sr_requests_count(store) >= store->options.timed_requests_max;
 }
 
 void sr_requests_start(struct sr_store *store)
@@ -173,7 +165,7 @@ void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
         memcpy(item->body, outcome->body.data, size);
     }
     sr_request_ring_drop_durable(requests);
-    sr_request_ring_add(requests, capacity_of(store), name, item);
+    sr_request_ring_add(requests, store->options.timed_requests_max, name, item);
     add_to_table(store->active, item);
 }
 
@@ -181,9 +173,6 @@ int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from
                        struct sr_err *err)
 {
     struct sr_requests *requests = store->requests;
-    if (requests->next == requests->first && !store->apply.requests.is_running) {
-        sr_request_ring_start(requests, from->number);
-    }
     if (from->number != requests->next || sr_request_ring_has(requests, &from->name)) {
         return sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
                           (unsigned long long)from->number);
@@ -193,7 +182,7 @@ int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from
     atomic_init(&item->references, 2);
     atomic_init(&item->durable, false);
     sr_request_ring_drop_durable(requests);
-    sr_request_ring_add(requests, capacity_of(store), &item->name, item);
+    sr_request_ring_add(requests, store->options.timed_requests_max, &item->name, item);
     add_to_table(store->active, item);
     return SR_OK;
 }
@@ -209,9 +198,7 @@ int sr_requests_install(struct sr_store *store, const struct sr_dedup_entry *fro
         return SR_OK;
     }
     item = sr_memdup(from, sizeof(*from) + from->size);
-    if (requests->next != requests->first || store->apply.requests.is_running) {
-        item->number = requests->next;
-    }
+    item->number = requests->next;
     status = sr_requests_import(store, item, err);
     sr_free(item);
     return status;
@@ -244,14 +231,8 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
         if (status != SR_OK) {
             goto out;
         }
-        bool is_first = requests->next == requests->first && !clock->is_running;
-        bool in_order = (is_first || item->number == requests->next) &&
-                        !sr_request_ring_has(requests, &item->name);
-        if (in_order && is_first) {
-            sr_request_ring_start(requests, item->number);
-        }
-        if (in_order) {
-            sr_request_ring_add(requests, capacity_of(store), &item->name, NULL);
+        if (item->number == requests->next && !sr_request_ring_has(requests, &item->name)) {
+            sr_request_ring_add(requests, store->options.timed_requests_max, &item->name, NULL);
         } else {
             status = sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
                                 (unsigned long long)item->number);
@@ -308,7 +289,6 @@ int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entr
 {
     struct sr_buf encrypted = {0};
     int status = SR_OK;
-    uint64_t last = 0;
     for (struct sr_dedup_entry *item = list; item != NULL && status == SR_OK; item = item->next) {
         uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
         sr_check(item->next == NULL || item->next->number > item->number);
@@ -324,15 +304,10 @@ int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entr
         if (code != 0) {
             status = sr_lmdb_failed(code, "write a remembered request", err);
         }
-        last = item->number;
     }
     sr_buf_close(&encrypted);
-    uint64_t first = last < SR_DEDUP_ENTRIES_MAX ? 0 : last - SR_DEDUP_ENTRIES_MAX + 1;
-    if (status == SR_OK && clock->is_running) {
-        first = clock->first;
-        status = write_clock(store, txn, clock, err);
-    }
-    return status == SR_OK && may_remove ? remove_expired(store, txn, first, err) : status;
+    status = status == SR_OK ? write_clock(store, txn, clock, err) : status;
+    return status == SR_OK && may_remove ? remove_expired(store, txn, clock->first, err) : status;
 }
 
 void sr_requests_release(struct sr_dedup_entry *list)

@@ -2,8 +2,7 @@
  *
  * The memory of request ids. A client may send a command again with the same id, and it still takes
  * effect only once (P3). The store remembers each command with an id from the last ten minutes
- * (request_clock.h), in order, with its answer. While the cluster acts at a feature level below 4,
- * it remembers the last SR_DEDUP_ENTRIES_MAX instead. This memory is part of the replicated
+ * (request_clock.h), in order, with its answer. This memory is part of the replicated
  * state: all nodes remember and forget the same.
  *
  * Ids are always in memory. An answer waits in the list of its memtable until a flush writes it to
@@ -65,7 +64,7 @@ int sr_requests_install(struct sr_store *store, const struct sr_dedup_entry *fro
                         struct sr_err *err);
 
 /* Advance the clock before a command of this date is applied, and forget ids that are old enough.
- * Only from feature level 4 on. */
+ */
 void sr_requests_tick(struct sr_store *store, uint64_t wall_ms);
 /* Whether the memory is full. There is room again once the oldest ids are old enough. */
 bool sr_requests_are_full(const struct sr_store *store);

@@ -13,14 +13,6 @@
 
 #define EPOCH_KEY_BYTES   4
 #define EPOCH_VALUE_BYTES (SR_SALT_BYTES + 4)
-#define EPOCH_MAX         0x7fffffffu /* the highest bit marks the form */
-
-/* The bit of the stored epoch that marks the short form of a record or header. */
-static uint32_t form_of(uint32_t domain)
-{
-    bool is_short = domain == SR_DOMAIN_SHORT_RECORD || domain == SR_DOMAIN_SHORT_HEADER;
-    return is_short ? SR_SHORT_BIT << 24 : 0;
-}
 
 static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_id,
                   const uint8_t salt[SR_SALT_BYTES], struct sr_aead **ret, struct sr_err *err)
@@ -70,7 +62,7 @@ static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_ep
     if (key.mv_size != EPOCH_KEY_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "epochs: a key of %zu bytes", key.mv_size);
     }
-    if (sr_get_u32(key.mv_data) >= EPOCH_MAX) {
+    if (sr_get_u32(key.mv_data) == UINT32_MAX) {
         return sr_err_set(err, SR_CORRUPT, "epochs: no number is left");
     }
     *ret_epoch = sr_get_u32(key.mv_data) + 1;
@@ -143,7 +135,7 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     sr_count(&lmdb->encrypted, 1);
     counter = sr_aead_next_counter(session->aead);
     encrypted = sr_buf_extend(out, plain.size + SR_ENCRYPTED_OVERHEAD_BYTES);
-    sr_put_u32(encrypted, session->epoch | form_of(domain));
+    sr_put_u32(encrypted, session->epoch);
     sr_put_u64(encrypted + 4, counter);
     status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data,
                              plain.size, encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
@@ -226,7 +218,7 @@ int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t doma
     if (encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "a box of %zu bytes", encrypted.size);
     }
-    uint32_t epoch = sr_get_u32(encrypted.data) ^ form_of(domain);
+    uint32_t epoch = sr_get_u32(encrypted.data);
     uint64_t counter = sr_get_u64(encrypted.data + 4);
     int status = decryptor_find(decryptor, txn, epoch, &aead, err);
     if (status != SR_OK) {

@@ -76,60 +76,37 @@ static int check_end(const struct sr_reader *reader, int64_t revision, struct sr
     return reader->failed || reader->offset != reader->size ? invalid_header(revision, err) : SR_OK;
 }
 
-size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
-                            const struct sr_version *version)
+size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version)
 {
-    if (!is_short) {
-        sr_header_pack(out, version);
-        return SR_HEADER_BYTES;
-    }
     uint8_t *end = sr_put_varint(pack_short(out, version), version->sub);
     sr_put_u32(end, version->value_size); /* a varint would reveal more than the padded record */
     return (size_t)(end + 4 - out);
 }
 
-size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
-                             const struct sr_version *version)
+size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version)
 {
-    if (!is_short) {
-        return sr_header_pack_index(out, false, version);
-    }
     uint8_t *last = pack_short(out, version);
     *last = (uint8_t)(last + 1 - out);
     return *last;
 }
 
-int sr_header_unpack_index(struct sr_bytes in, bool is_short, struct sr_version *version,
-                           struct sr_err *err)
+int sr_header_unpack_index(struct sr_bytes in, struct sr_version *version, struct sr_err *err)
 {
     struct sr_reader reader = {.data = in.data, .size = in.size};
 
-    if (!is_short) {
-        return in.size == SR_HEADER_BYTES
-                   ? sr_header_unpack(in.data, version->mod_revision, version, err)
-                   : invalid_header(version->mod_revision, err);
-    }
     unpack_short(&reader, version);
     version->sub = (uint32_t)sr_read_varint(&reader);
     version->value_size = sr_read_u32(&reader);
     return check_end(&reader, version->mod_revision, err);
 }
 
-int sr_header_unpack_record(struct sr_bytes in, bool is_short, struct sr_version *version,
-                            struct sr_err *err)
+int sr_header_unpack_record(struct sr_bytes in, struct sr_version *version, struct sr_err *err)
 {
-    size_t size = is_short && in.size > 0 ? in.data[in.size - 1] : SR_HEADER_BYTES;
+    size_t size = in.size > 0 ? in.data[in.size - 1] : 0;
     int64_t revision = version->mod_revision;
-    uint32_t sub = version->sub;
 
     if (size == 0 || size > in.size) {
         return invalid_header(revision, err);
-    }
-    if (!is_short) {
-        int status = sr_header_unpack(in.data + in.size - size, revision, version, err);
-        return status == SR_OK && (version->sub != sub || version->value_size != in.size - size)
-                   ? invalid_header(revision, err)
-                   : status;
     }
     struct sr_reader reader = {.data = in.data + in.size - size, .size = size - 1};
     unpack_short(&reader, version);

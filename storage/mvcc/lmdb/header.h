@@ -16,22 +16,18 @@
 #define SR_HEADER_BYTES     32
 #define SR_ANY_HEADER_BYTES 40 /* room for each form */
 
-/* The long form. */
+/* The long form, which snapshots and backups use. LMDB stores the short form. */
 void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version);
 /* SR_CORRUPT when it is not a header that sr_header_pack makes. */
 int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
                      struct sr_version *ret_version, struct sr_err *err);
 
 /* The header for the index, and for the end of a record. Both return its size. */
-size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
-                            const struct sr_version *version);
-size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
-                             const struct sr_version *version);
+size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version);
+size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version);
 /* Complete @version, which has its revision, from the header @in. SR_CORRUPT. */
-int sr_header_unpack_index(struct sr_bytes in, bool is_short, struct sr_version *version,
-                           struct sr_err *err);
+int sr_header_unpack_index(struct sr_bytes in, struct sr_version *version, struct sr_err *err);
 /* Complete @version, which has its revision and sub, from @in: value and header. SR_CORRUPT. */
-int sr_header_unpack_record(struct sr_bytes in, bool is_short, struct sr_version *version,
-                            struct sr_err *err);
+int sr_header_unpack_record(struct sr_bytes in, struct sr_version *version, struct sr_err *err);
 
 #endif

@@ -15,7 +15,6 @@
  *
  * A sealed value is: epoch u32, counter u64, ciphertext, tag. Its key is derived from the DEK and
  * the salt of its epoch. The salt is committed together with the first value sealed under it.
- * In the domains of the short form, the first byte of the epoch has SR_SHORT_BIT set.
  *
  * LMDB gives its comparators no context, and one process may have several stores. So before a
  * thread calls LMDB, it must say for which environment: sr_lmdb_enter.
@@ -33,11 +32,10 @@
 #include "storage/mvcc/lmdb/table_digest.h"
 #include "storage/mvcc/store.h"
 
-#define SR_STORE_FORMAT             1
+#define SR_STORE_FORMAT             2
 
 #define SR_ENCRYPTED_PREFIX_BYTES   12
 #define SR_ENCRYPTED_OVERHEAD_BYTES (SR_ENCRYPTED_PREFIX_BYTES + SR_AEAD_TAG_BYTES)
-#define SR_SHORT_BIT                0x80u
 
 /* The epoch under which this process seals. Only for the flush thread. */
 struct sr_session {
@@ -61,11 +59,9 @@ struct sr_lmdb {
     MDB_dbi request;
     MDB_dbi lease; /* this and the next only if has_leases */
     MDB_dbi attached;
-    MDB_dbi audit;           /* only if has_audit */
-    atomic_bool has_audit;   /* its table is there, committed */
-    atomic_bool has_leases;  /* their tables are there, committed */
-    atomic_bool may_shorten; /* no version that cannot read the short form will come back */
-    bool is_short;           /* flush thread: this transaction writes that form */
+    MDB_dbi audit;          /* only if has_audit */
+    atomic_bool has_audit;  /* its table is there, committed */
+    atomic_bool has_leases; /* their tables are there, committed */
     const struct sr_keyring *keyring;
     struct sr_name_cipher *codec;
     struct sr_session session;

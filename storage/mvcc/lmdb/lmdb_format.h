@@ -14,8 +14,6 @@
 /* An incompatible feature: there are leases. A version that does not know them would leave their
  * keys behind. */
 #define SR_STORE_LEASES 1u
-/* Another: there may be versions in the short form. */
-#define SR_STORE_SHORT 2u
 /* Another: there is an audit log. */
 #define SR_STORE_AUDIT 4u
 /* Another: values may be sealed under the keys of subjects. */

@@ -35,11 +35,6 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
 
 /* ---- Both tables ---- */
 
-static bool is_short(const MDB_val *stored)
-{
-    return stored->mv_size > 0 && (*(const uint8_t *)stored->mv_data & SR_SHORT_BIT) != 0;
-}
-
 /* What a value of @table, 'i' or 'l', is bound to: name, revision, and in the log the sub. */
 static struct sr_bytes aad_of(uint8_t out[AAD_BYTES], uint8_t table, struct sr_bytes encrypted_name,
                               const struct sr_version *version)
@@ -59,12 +54,11 @@ int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encryp
 {
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
-    struct sr_bytes plain = {header, sr_header_pack_index(header, lmdb->is_short, version)};
-    uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER;
+    struct sr_bytes plain = {header, sr_header_pack_index(header, version)};
 
     sr_buf_clear(out);
-    return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'i', encrypted_name, version), plain,
-                            out, err);
+    return sr_value_encrypt(lmdb, txn, SR_DOMAIN_HEADER, aad_of(aad, 'i', encrypted_name, version),
+                            plain, out, err);
 }
 
 int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
@@ -73,7 +67,6 @@ int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
 {
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
-    bool shortened = is_short(encrypted);
     struct sr_bytes plain = {header, encrypted->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
 
     if (plain.size > sizeof(header)) { /* or less than nothing */
@@ -81,14 +74,13 @@ int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
                           (long long)revision, encrypted->mv_size);
     }
     *ret_version = (struct sr_version){.mod_revision = revision};
-    int status =
-        sr_value_decrypt(decryptor, txn, shortened ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER,
-                         aad_of(aad, 'i', encrypted_name, ret_version),
-                         (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, header, err);
+    int status = sr_value_decrypt(
+        decryptor, txn, SR_DOMAIN_HEADER, aad_of(aad, 'i', encrypted_name, ret_version),
+        (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, header, err);
     if (status != SR_OK) {
         return sr_err_prefix(err, "header of revision %lld", (long long)revision);
     }
-    return sr_header_unpack_index(plain, shortened, ret_version, err);
+    return sr_header_unpack_index(plain, ret_version, err);
 }
 
 int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
@@ -114,18 +106,13 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
     uint8_t bytes[SR_ENCRYPTED_NAME_BYTES_MAX];
     struct sr_buf links = {0};
     struct sr_bytes name = {bytes, sr_name_encrypt_links(lmdb->codec, key, &links, bytes)};
-    uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD;
 
-    sr_buf_append(value, header, sr_header_pack_record(header, lmdb->is_short, version));
+    sr_buf_append(value, header, sr_header_pack_record(header, version));
     sr_buf_append_u8(value, PADDING_START);
     size_t zeros = sr_padded_size(value->size) - value->size;
     memset(sr_buf_extend(value, zeros), 0, zeros);
     sr_buf_clear(out);
-    if (lmdb->is_short) {
-        sr_buf_append_u8(out, (uint8_t)(SR_SHORT_BIT | name.size / SR_NAME_BLOCK_BYTES));
-    } else {
-        sr_buf_append_u16(out, (uint16_t)name.size);
-    }
+    sr_buf_append_u8(out, (uint8_t)(name.size / SR_NAME_BLOCK_BYTES));
     sr_buf_append(out, name.data, name.size);
     if (links.size > 0) {
         out->data[0] |= SR_LINKS_BIT;
@@ -133,7 +120,7 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
         sr_buf_append(out, links.data, links.size);
         sr_buf_close(&links);
     }
-    return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'l', name, version),
+    return sr_value_encrypt(lmdb, txn, SR_DOMAIN_RECORD, aad_of(aad, 'l', name, version),
                             (struct sr_bytes){value->data, value->size}, out, err);
 }
 
@@ -142,10 +129,8 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
 static size_t read_head(struct sr_reader *reader, struct sr_bytes *ret_encrypted_name)
 {
     uint8_t first = sr_read_u8(reader);
-    size_t size = first & ~(SR_SHORT_BIT | SR_LINKS_BIT);
+    size_t size = (size_t)(first & ~SR_LINKS_BIT) * SR_NAME_BLOCK_BYTES;
 
-    size =
-        (first & SR_SHORT_BIT) != 0 ? size * SR_NAME_BLOCK_BYTES : size << 8 | sr_read_u8(reader);
     *ret_encrypted_name = sr_read_bytes(reader, size);
     size_t links = (first & SR_LINKS_BIT) != 0 ? sr_read_u8(reader) : 0;
     if (size > SR_ENCRYPTED_NAME_BYTES_MAX || (links == 0 && (first & SR_LINKS_BIT) != 0)) {
@@ -196,7 +181,6 @@ int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *r
 {
     struct sr_reader reader = sr_reader_of(stored->mv_data, stored->mv_size);
 
-    ret->is_short = is_short(stored);
     ret->links = sr_read_bytes(&reader, read_head(&reader, &ret->encrypted_name));
     ret->encrypted = sr_read_bytes(&reader, reader.size - reader.offset);
     return reader.failed || ret->encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES
@@ -211,9 +195,9 @@ int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct
     size_t before = value->size;
     size_t size = record->encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES;
     uint8_t *plain = sr_buf_extend(value, size);
-    int status = sr_value_decrypt(
-        decryptor, txn, record->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD,
-        aad_of(aad, 'l', record->encrypted_name, version), record->encrypted, plain, err);
+    int status = sr_value_decrypt(decryptor, txn, SR_DOMAIN_RECORD,
+                                  aad_of(aad, 'l', record->encrypted_name, version),
+                                  record->encrypted, plain, err);
 
     value->size = before;
     if (status != SR_OK) {
@@ -223,8 +207,7 @@ int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct
         size--;
     }
     size = size > 0 && plain[size - 1] == PADDING_START ? size - 1 : 0;
-    status =
-        sr_header_unpack_record((struct sr_bytes){plain, size}, record->is_short, version, err);
+    status = sr_header_unpack_record((struct sr_bytes){plain, size}, version, err);
     value->size += status == SR_OK ? version->value_size : 0;
     return status;
 }
@@ -233,15 +216,12 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
                        const struct sr_version *version)
 {
     uint8_t header[SR_ANY_HEADER_BYTES];
-    bool shortened = is_short(first);
     struct sr_reader reader = sr_reader_of(first->mv_data, first->mv_size);
     struct sr_bytes name;
     size_t links = read_head(&reader, &name);
 
-    return (shortened ? 1 : 2) + encrypted_name_size + (links > 0) + links +
-           SR_ENCRYPTED_OVERHEAD_BYTES +
-           sr_padded_size(version->value_size + sr_header_pack_record(header, shortened, version) +
-                          1);
+    return 1 + encrypted_name_size + (links > 0) + links + SR_ENCRYPTED_OVERHEAD_BYTES +
+           sr_padded_size(version->value_size + sr_header_pack_record(header, version) + 1);
 }
 
 int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,

@@ -4,11 +4,9 @@
  * record: the size of the encrypted name, that name, and, encrypted, value, header, and padding
  * up to a size class (storage/encryption/padding.h).
  *
- * Both come in two forms, which may stand side by side. The short one has SR_SHORT_BIT in its first
- * byte, and is written from feature level 6 on. Its record has the size of the name in that byte,
- * in blocks; a long one has it as a u16, in bytes. Integers are big-endian.
+ * The size of the name is one byte and counts cipher blocks. Integers are big-endian.
  *
- * The record of a long key has SR_LINKS_BIT in its first byte, too. Between the encrypted name and
+ * The record of a long key has SR_LINKS_BIT in its first byte. Between the encrypted name and
  * the encrypted value, it has the number of the key's links (u8) and these (name_cipher.h).
  */
 #ifndef SR_STORAGE_MVCC_LMDB_RECORD_H
@@ -90,7 +88,6 @@ struct sr_record {
     struct sr_bytes encrypted_name;
     struct sr_bytes links;
     struct sr_bytes encrypted;
-    bool is_short;
 };
 
 /* Flush thread: set @out to the record of @version. Header and padding are appended to @value for

@@ -77,13 +77,12 @@ void sr_audit_before(struct sr_store *store)
     sr_audit_description_clear(&audit->description);
 }
 
-/* An entry for an incremental backup would make the next one due. Only full ones date an entry of
- * the catalogue. */
+/* An entry for an incremental backup would make the next one due. */
 static bool is_routine_backup(const Strongroom__BackupChange *command)
 {
     switch (command->change_case) {
     case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
-        return !command->complete->sets_entry_time;
+        return command->complete->since_revision > 0;
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:

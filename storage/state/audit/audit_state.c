@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "proto/level.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/audit/audit_table.h"
@@ -20,15 +19,6 @@
 
 /* ---- The record ---- */
 
-static int check_feature_level(const struct sr_store *store, struct sr_err *err)
-{
-    return store->options.feature_level >= SR_FEATURE_LEVEL_AUDIT
-               ? SR_OK
-               : sr_err_set(err, SR_FORMAT,
-                            "the audit log needs feature level %d, but this node acts at level %u",
-                            SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
-}
-
 int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                          struct sr_err *err)
 {
@@ -41,8 +31,7 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
         system_record->cached[SR_AUDIT_RESTORED] = state->cluster_id != store->options.cluster_id;
     }
     sr_audit_state_free(state);
-    return is_valid ? check_feature_level(store, err)
-                    : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
+    return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
 }
 
 static Strongroom__V1__AuditState *unpack(const struct sr_system_record *system_record)
@@ -344,8 +333,8 @@ static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditState *
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
-    int status = check_feature_level(store, err);
-    if (status != SR_OK || command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
+    int status = SR_OK;
+    if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
         return status;
     }
     Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);

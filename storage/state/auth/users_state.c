@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/state/auth/users_command.h"
@@ -140,11 +139,6 @@ int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
                    const Strongroom__AuthChange *command, uint64_t wall_ms,
                    enum sr_api_error *ret_error, struct sr_err *err)
 {
-    if (store->options.feature_level < SR_FEATURE_LEVEL_LEASES) {
-        return sr_err_set(err, SR_FORMAT,
-                          "a command of feature level %u, but this node acts at level %u",
-                          SR_FEATURE_LEVEL_LEASES, store->options.feature_level);
-    }
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     int status = apply_both(store, hash, &arena, command, wall_ms, ret_error, err);

@@ -20,8 +20,7 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
 enum { SR_USERS_ENABLED };
 
 /* Apply thread: execute @command of a command with the date @wall_ms, which belongs to the entry
- * being applied. Fails only if the store fails, or with SR_FORMAT when this node acts at a lower
- * feature level. */
+ * being applied. Fails only if the store fails. */
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
                    const Strongroom__AuthChange *command, uint64_t wall_ms,
                    enum sr_api_error *ret_error, struct sr_err *err);

@@ -228,8 +228,7 @@ static void add_entry(struct sr_catalog_builder *builder,
     builder->entry.size = completion->size;
     builder->entry.started_ms = claim->started_ms;
     builder->entry.finished_ms = completion->finished_ms;
-    builder->entry.newest_change_ms =
-        completion->sets_entry_time ? completion->newest_change_ms : 0;
+    builder->entry.newest_change_ms = completion->newest_change_ms;
     builder->entry.locked_until_ms = completion->locked_until_ms;
     builder->entry.state_hash = completion->state_hash;
     builder->entries[at] = &builder->entry;

@@ -50,7 +50,6 @@ static bool has_clock_conflict(const struct sr_catalog_builder *builder,
     for (size_t i = 0; i < catalog->n_entry && builder->claim.kind == SR_ARCHIVE_INCREMENTAL; i++) {
         const Strongroom__BackupEntry *entry = builder->entries[i];
         bool includes_it = entry->revision >= completion->until_revision;
-        /* Of level 5, as members of a lower one must come to the same record. */
         bool is_base = entry->newest_change_ms > 0 &&
                        entry->revision >= completion->since_revision &&
                        entry->revision < completion->until_revision;
@@ -62,12 +61,10 @@ static bool has_clock_conflict(const struct sr_catalog_builder *builder,
     return false;
 }
 
-/* Without keys, @completion comes from a feature level below 4, and there is nothing to compare. */
 void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
                               const Strongroom__BackupComplete *completion)
 {
-    if (completion->keys.len > 0 &&
-        completion->until_revision > builder->catalog.clock_conflict_revision &&
+    if (completion->until_revision > builder->catalog.clock_conflict_revision &&
         has_clock_conflict(builder, completion)) {
         builder->catalog.clock_conflict_revision = completion->until_revision;
     }

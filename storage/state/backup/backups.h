@@ -4,7 +4,7 @@
  * 0018). It says which member backs up to which target, what has been backed up, and what a restore
  * test has proven. The archive secret belongs to it.
  *
- * Only commands of the log change the record, at feature levels 3 and 4. The state hash covers it,
+ * Only commands of the log change the record. The state hash covers it,
  * each flush stores it together with the applied index, and snapshots contain it. Archives do not.
  *
  * A change is proposed as a Command with an BackupChange. Its outcome is SR_API_NONE, or:

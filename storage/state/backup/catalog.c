@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/secret.h"
-#include "proto/level.h"
 #include "proto/message.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
@@ -196,36 +195,10 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
     return status;
 }
 
-static unsigned feature_level_of(const Strongroom__BackupChange *command)
-{
-    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
-        command->complete->sets_entry_time) {
-        return SR_FEATURE_LEVEL_LEASES;
-    }
-    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME ||
-        (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET &&
-         command->rotate_secret->replaces_key.len > 0)) {
-        return SR_FEATURE_LEVEL_AUDIT;
-    }
-    bool is_new = command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX ||
-                  command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING ||
-                  command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET ||
-                  (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
-                   command->complete->since_revision != 0) ||
-                  (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE &&
-                   command->prune->incremental_until != 0);
-    return is_new ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_BACKUP;
-}
-
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                     const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err)
 {
-    if (store->options.feature_level < feature_level_of(command)) {
-        return sr_err_set(err, SR_FORMAT,
-                          "a command of feature level %u, but this node acts at level %u",
-                          feature_level_of(command), store->options.feature_level);
-    }
     if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_INIT) {
         return apply_init(store, hash, command->init, ret_error, err);
     }

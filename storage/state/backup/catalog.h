@@ -16,8 +16,7 @@ int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_recor
 void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record);
 
 /* Apply thread: execute @command, which belongs to the entry being applied. The secret in an Init
- * is wiped afterwards. Fails only if the store fails, or with SR_FORMAT when this node acts at a
- * lower feature level. */
+ * is wiped afterwards. Fails only if the store fails. */
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                     const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err);

@@ -17,9 +17,8 @@
  * increases it. Costs one atomic read. */
 uint64_t sr_store_membership_epoch(const struct sr_store *store);
 
-/* Any thread: the feature level that a node needs for the record and the leases; 0: there is
- * neither yet. */
-unsigned sr_store_required_feature_level(struct sr_store *store);
+/* Returns sr_cluster_feature_level of the current membership. Any thread. */
+unsigned sr_store_feature_level(struct sr_store *store);
 
 /* Any thread: a copy of the current record; free it with
  * strongroom__membership__free_unpacked(*ret, NULL). While there is no record, the copy is

@@ -187,7 +187,7 @@ static void record_removed(struct sr_membership_builder *builder, uint64_t id)
 
 /* Keep a removed member in `leaving`, as its vote may be needed until Raft's configuration is
  * without it. Only a member that has started and published itself can have a vote. */
-static void keep_leaving(struct sr_membership_builder *builder, Strongroom__MemberInfo *member)
+static void add_leaving(struct sr_membership_builder *builder, Strongroom__MemberInfo *member)
 {
     if (member->feature_level == 0 || member->token_hash.len > 0) {
         return;
@@ -200,7 +200,7 @@ static void keep_leaving(struct sr_membership_builder *builder, Strongroom__Memb
     builder->leaving[builder->membership.n_leaving++] = member;
 }
 
-static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uint64_t id, bool keep)
+static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uint64_t id)
 {
     size_t at = find_member(&builder->membership, id);
     if (at == builder->membership.n_members) {
@@ -209,9 +209,7 @@ static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uin
     if (builder->members[at]->voter && count_voters(&builder->membership) == 1) {
         return SR_API_NOT_ENOUGH_STARTED;
     }
-    if (keep) {
-        keep_leaving(builder, builder->members[at]);
-    }
+    add_leaving(builder, builder->members[at]);
     builder->membership.n_members--;
     for (; at < builder->membership.n_members; at++) {
         builder->members[at] = builder->members[at + 1];
@@ -348,7 +346,7 @@ static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
         return apply_add(builder, command->add);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
-        return apply_remove(builder, command->remove, command->keep_leaving);
+        return apply_remove(builder, command->remove);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
         return apply_update(builder, command->update);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:

@@ -9,11 +9,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/validate.h"
-#include "storage/mvcc/lease/leases.h"
-#include "storage/state/audit/audit.h"
 #include "storage/state/cluster/cluster_command.h"
 
 /* ---- One record ---- */
@@ -81,18 +78,6 @@ int sr_membership_check(const struct sr_store *store, struct sr_system_record *s
 void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record)
 {
     atomic_store(&store->alarms, system_record->cached[SR_CLUSTER_ALARMS]);
-    atomic_store(&store->lmdb.may_shorten,
-                 system_record->cached[SR_CLUSTER_FEATURE_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
-}
-
-void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
-{
-    Strongroom__Membership *membership = unpack_untrusted(packed);
-    if (membership != NULL) {
-        atomic_store(&store->lmdb.may_shorten,
-                     sr_cluster_feature_level(membership) >= SR_FEATURE_LEVEL_SHORT);
-        strongroom__membership__free_unpacked(membership, NULL);
-    }
 }
 
 /* ---- Apply ---- */
@@ -164,40 +149,10 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
     return status;
 }
 
-/* Whether @membership has fields that only nodes from SR_FEATURE_LEVEL_TRUST on know. */
-static bool needs_trust(const Strongroom__Membership *membership)
-{
-    for (size_t i = 0; i < membership->n_members; i++) {
-        if (membership->members[i]->incarnation != 0) {
-            return true;
-        }
-    }
-    return membership->n_leaving > 0;
-}
-
-/* The feature level that a node needs for @command. */
-static unsigned feature_level_of(const Strongroom__ClusterChange *command)
-{
-    if (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING) {
-        return SR_FEATURE_LEVEL_AUDIT;
-    }
-    bool trusts = (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
-                   needs_trust(command->init)) ||
-                  command->keep_leaving ||
-                  (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH &&
-                   command->publish->incarnation != 0);
-    return trusts ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
-}
-
 int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                      const Strongroom__ClusterChange *command, struct sr_reply *reply,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
-    if (store->options.feature_level < feature_level_of(command)) {
-        return sr_err_set(err, SR_FORMAT,
-                          "a command of feature level %u, but this node acts at level %u",
-                          feature_level_of(command), store->options.feature_level);
-    }
     bool is_check = command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
     int status = is_check ? run_consistency_check(store, hash, err) : SR_OK;
     return status == SR_OK ? update_membership(store, hash, command, reply, ret_error, err)
@@ -233,19 +188,12 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
 
 /* ---- Any thread ---- */
 
-unsigned sr_store_required_feature_level(struct sr_store *store)
+unsigned sr_store_feature_level(struct sr_store *store)
 {
-    Strongroom__Membership *membership = NULL;
-    unsigned level = 0;
-    if (sr_store_membership(store, &membership, NULL) == SR_OK && membership->epoch > 0) {
-        level = needs_trust(membership) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
-    }
-    strongroom__membership__free_unpacked(membership, NULL);
-    if (sr_store_audit_epoch(store) > 0 ||
-        atomic_load(&store->record_epochs[SR_SYSTEM_ERASURE]) > 0) {
-        return SR_FEATURE_LEVEL_AUDIT;
-    }
-    return sr_leases_granted(store) > 0 ? SR_FEATURE_LEVEL_LEASES : level;
+    struct sr_system_record *membership = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
+    unsigned level = membership == NULL ? 0 : membership->cached[SR_CLUSTER_FEATURE_LEVEL];
+    sr_system_record_unref(membership);
+    return level;
 }
 
 uint64_t sr_store_membership_epoch(const struct sr_store *store)

@@ -20,12 +20,9 @@ enum {
 int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record,
                         struct sr_err *err);
 void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record);
-/* @store is being filled from a snapshot with the record @packed, which it gets last. Store its
- * versions in the form of that record's feature level. Bytes that are no record change nothing. */
-void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed);
 
 /* Apply thread: execute @command, which belongs to the entry being applied. Fails only if the store
- * fails, or with SR_FORMAT when this node acts at a lower feature level. */
+ * fails. */
 int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                      const Strongroom__ClusterChange *command, struct sr_reply *reply,
                      enum sr_api_error *ret_error, struct sr_err *err);

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "proto/level.h"
 #include "proto/subject.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/erasure/erasure_builder.h"
@@ -234,11 +233,6 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
                      struct sr_err *err)
 {
     struct sr_store *store = change->store;
-    if (store->options.feature_level < SR_FEATURE_LEVEL_AUDIT) {
-        return sr_err_set(err, SR_FORMAT,
-                          "a command of feature level %d, but this node acts at level %u",
-                          SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
-    }
     Strongroom__ErasureState *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
     struct erasure_builder *builder = builder_of(store, old);
     int status = SR_OK;

@@ -43,8 +43,7 @@ void sr_erasure_holders_of(const struct sr_system_record *cluster,
                            const struct sr_system_record *backups,
                            const Strongroom__ErasureState *state, struct sr_key_holders *ret);
 
-/* Apply thread: execute @command, which was proposed at @wall_ms. Fails only if the store fails, or
- * with SR_FORMAT when this node acts at a lower feature level. */
+/* Apply thread: execute @command, which was proposed at @wall_ms. Fails only if the store fails. */
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err);

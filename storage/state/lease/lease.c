@@ -6,7 +6,6 @@
 #include "storage/state/lease/lease.h"
 
 #include "base/alloc.h"
-#include "proto/level.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/kv/response.h"
@@ -74,11 +73,6 @@ int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *comm
 {
     struct sr_store *store = change->store;
     struct sr_lease lease;
-    if (store->options.feature_level < SR_FEATURE_LEVEL_LEASES) {
-        return sr_err_set(err, SR_FORMAT,
-                          "a command of feature level %d, but this node acts at level %u",
-                          SR_FEATURE_LEVEL_LEASES, store->options.feature_level);
-    }
     if (command->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) {
         return grant(change, command->grant, reply, ret_error, err);
     }

@@ -10,7 +10,7 @@
 
 /* Apply @command, which came in a log entry of @term. The keys of a lease that ends are deleted in
  * @change, in ascending order. Whoever is answered is told so in *@ret_error and @reply. Fails only
- * if the store does, or with SR_FORMAT when this node acts at a lower feature level. */
+ * if the store does. */
 int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *command, uint64_t term,
                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
 

@@ -1,54 +1,57 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster acts at the lowest feature level of its members."""
-
+"""The cluster's feature level is the lowest of its members. Level 2 exists only in tests."""
 
 import pytest
 
 from harness.cluster import Cluster, wait_for
-from harness.members import add_learner, epoch, set_level
+from harness.members import add_learner, epoch, feature_level, set_level
 
 
 @pytest.fixture
 def mixed(tmp_path):
-    """Three nodes, of which the last knows no cluster record."""
+    """Three nodes, of which the last supports only level 1."""
     cluster = Cluster(tmp_path, 3)
-    set_level(cluster.nodes[2], 1)
+    for node in cluster.nodes[:2]:
+        set_level(node, 2)
     try:
         cluster.start()
+        wait_for(lambda: epoch(cluster) >= 1, "the membership")
         yield cluster
     finally:
         cluster.close()
 
 
-def test_the_old_one_is_not_left_behind(mixed):
-    old = mixed.nodes[2]
-    mixed.put("k", "1")
-    assert mixed.get("k") == "1"
-    refused = add_learner(mixed)
-    assert "a version that does not know how" in refused.stderr
-    assert epoch(mixed) == 0
+def wait_level(cluster, nodes, level):
+    for node in nodes:
+        wait_for(lambda node=node: feature_level(cluster, node) == level, f"{node.name} to report level {level}")
 
-    # While it is away, too: it must be able to come back.
+
+def test_the_oldest_member_determines_the_level(mixed):
+    *new, old = mixed.nodes
+    mixed.put("k", "1")
+    wait_level(mixed, mixed.nodes, 1)
+
+    # A member that is down still counts, even for a node that has not seen it since its own start.
     assert old.stop() == 0
+    assert new[0].stop() == 0
+    new[0].start()
     mixed.wait_ready()
-    assert "a version that does not know how" in add_learner(mixed).stderr
+    wait_level(mixed, new, 1)
     old.start()
     mixed.wait_ready()
-    assert len(mixed.etcdctl("member", "list").stdout.splitlines()) == 3
 
-    # Upgraded, the cluster goes on to what all of them know now.
+    # A member that has never started does not count.
+    wait_for(lambda: add_learner(mixed).returncode == 0, "the learner to be added")
     assert old.stop() == 0
     set_level(old, 2)
     old.start()
     mixed.wait_ready()
-    wait_for(lambda: epoch(mixed) >= 1, "the cluster record")
-    wait_for(lambda: add_learner(mixed).returncode == 0, "all nodes to have it")
-    assert len(mixed.etcdctl("member", "list").stdout.splitlines()) == 4
+    wait_level(mixed, mixed.nodes, 2)
     assert mixed.get("k") == "1"
 
-    # There is no way back, and it is said why.
+    # A downgrade is rejected at startup.
     assert old.stop() == 0
     set_level(old, 1)
     result = old.run_once()
     assert result.returncode != 0
-    assert "cluster.feature_level is 1, but the cluster acts at 2" in result.stderr
+    assert "limited to feature level 1, but the cluster's feature level is 2" in result.stderr

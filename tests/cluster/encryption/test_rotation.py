@@ -245,17 +245,13 @@ def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
     assert_whole(one_node, records)
 
 
-def test_only_administrators_and_only_at_level_7(one_node):
+def test_only_administrators_manage_keys(one_node):
     node = one_node.nodes[0]
     node.administrators = ["app"]
-    plain = node.cluster_config
-    node.cluster_config = lambda: {**plain(), "feature_level": 6}
     start(one_node)
     one_node.pki.client("guest")
     for words in (["list"], ["rewrap"], ["rotate", "data"], ["rotate", "archive"]):
         assert "PERMISSION_DENIED" in one_node.strongroom("key", *words, client="guest", check=False).stderr
-    for kind in ("data", "archive"):
-        assert "feature level 7" in one_node.strongroom("key", "rotate", kind, check=False).stderr
 
 
 def test_a_restore_follows_the_archive_secrets(one_node):

@@ -16,7 +16,6 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import Cluster, wait_for
-from harness.members import set_level
 
 
 def grant(node, ttl, lease=0):
@@ -231,27 +230,6 @@ def test_leases_survive_a_restart_of_all(cluster):
         assert sorted(told.keys) == [f"kept/{i:03}".encode() for i in range(100)]
     cluster.etcdctl("lease", "revoke", f"{lease:x}")
     assert cluster.get("kept/000") in (None, "")
-
-
-def test_leases_wait_for_all_members(one_node):
-    """They exist from feature level 5 on, and then there is no way back."""
-    node = one_node.nodes[0]
-    set_level(node, 4)
-    one_node.start()
-    one_node.wait_ready()
-    refused = one_node.etcdctl("lease", "grant", "60", check=False)
-    assert "a version that does not know them" in refused.stderr
-    assert node.stop() == 0
-    set_level(node, 5)
-    node.start()
-    one_node.wait_ready()
-    wait_for(lambda: one_node.etcdctl("lease", "grant", "60", check=False).returncode == 0,
-             "the node to know its level")
-    assert node.stop() == 0
-    set_level(node, 4)
-    result = node.run_once()
-    assert result.returncode != 0
-    assert "cluster.feature_level is 4, but the cluster acts at 5" in result.stderr
 
 
 # ---- Many ----

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a node writes depends on its disk, and on the oldest member of its cluster."""
+"""How a node writes depends on its disk."""
 
 import os
 import pathlib
@@ -7,11 +7,8 @@ import re
 
 import pytest
 
-from harness.cluster import Cluster, wait_for
+from harness.cluster import Cluster
 from harness.faults import disk
-from harness.members import epoch, set_level
-
-SHORT_FORM = 2  # storage/mvcc/lmdb/lmdb_format.h
 
 
 def writes_directly(node):
@@ -43,29 +40,3 @@ def test_the_log_is_written_directly_where_that_works(tmp_path, sector, buffered
     finally:
         cluster.close()
         own.close()
-
-
-def has_short_form(node):
-    content = (node.data_dir / "state" / "data.mdb").read_bytes()
-    return any(features[0] & SHORT_FORM for features in re.findall(rb"(?s)SRDB.{11}(.)", content))
-
-
-def test_the_short_form_waits_for_its_feature_level(tmp_path):
-    cluster = Cluster(tmp_path, 1)
-    node = cluster.nodes[0]
-    try:
-        set_level(node, 5)
-        cluster.start()
-        wait_for(lambda: epoch(cluster) > 0, "the cluster record")
-        cluster.put("before", "1")
-        assert node.stop() == 0
-        assert not has_short_form(node)
-        set_level(node, 6)
-        cluster.start()
-        wait_for(lambda: has_short_form(node), "the short form")
-        cluster.put("after", "2")
-        assert node.stop() == 0
-        cluster.start()
-        assert (cluster.get("before"), cluster.get("after")) == ("1", "2")
-    finally:
-        cluster.close()

@@ -14,13 +14,13 @@ def keys(cluster, kind, *nodes):
 
 
 def start(cluster):
-    """Start it, and wait until its nodes know the cluster's feature level."""
+    """Start it, and wait until its nodes have the membership."""
     for node in cluster.nodes:
         node.write_config()
     cluster.start()
     cluster.wait_caught_up()
     for node in cluster.nodes:
-        wait_for(lambda node=node: cluster.members([node])["feature_level"] > 0, "the feature level")
+        wait_for(lambda node=node: cluster.members([node])["epoch"] > 0, "the membership")
 
 
 def change_master_key(node, between=None):

@@ -16,7 +16,7 @@ def varint(value):
 
 
 ALPN = ("strongroom-peer",)
-FORMAT = 1
+FORMAT = 2
 
 
 def ids(shared):

@@ -186,7 +186,6 @@ static inline Strongroom__Command *random_backup(uint64_t *seed, int64_t revisio
     case 7:
         command = complete(number, revision);
         command->backup->complete->keep_claim = below(seed, 2) == 0;
-        command->backup->complete->sets_entry_time = below(seed, 2) == 0;
         return command;
     case 8:
         return fail_claim(number, random_value(seed));

@@ -113,14 +113,6 @@ static inline Strongroom__Command *remove_member(uint64_t id)
     return command;
 }
 
-/* As a cluster does that acts at feature level 4. */
-static inline Strongroom__Command *remove_and_keep(uint64_t id)
-{
-    Strongroom__Command *command = remove_member(id);
-    command->cluster->keep_leaving = true;
-    return command;
-}
-
 static inline Strongroom__Command *promote_member(uint64_t id)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE);

@@ -72,7 +72,6 @@ static void load(void)
         fixture_publish(&fixture);
         if (r == REVISIONS / 2) {
             fixture_flush(&fixture);
-            fixture.store->lmdb.may_shorten = true; /* half of them in each form */
         }
     }
     fixture_flush(&fixture);

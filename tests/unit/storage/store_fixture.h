@@ -65,6 +65,7 @@ static inline void fixture_init(struct fixture *fixture)
         .keyring = fixture->keyring,
         .cluster_id = FIXTURE_CLUSTER,
         .member_id = FIXTURE_MEMBER,
+        .feature_level = 9, /* tests use members of several levels */
     };
 }
 

@@ -116,28 +116,6 @@ static void test_changes_alone_keep_a_place(void **state)
     world_close(lost);
 }
 
-/* Not all members know of places yet. */
-static void test_nothing_is_shipped_where_not_all_can_follow(void **state)
-{
-    struct world *lost = backup_world();
-    (void)state;
-    world_secret = 8;
-    struct world *anew = world_open(365 * DAY);
-    world_secret = 7;
-    world_ship_to(anew, lost);
-    anew->level = 3;
-    struct picture picture = take_picture(lost);
-    world_run(anew, MINUTE, SECOND);
-    Strongroom__BackupCatalog *record = world_record(anew);
-    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_FULL);
-    assert_int_equal(record->n_entry, 0);
-    assert_non_null(strstr(chain->failure, "upgrade them"));
-    world_record_free(record);
-    expect_still_there(lost, &picture);
-    world_close(anew);
-    world_close(lost);
-}
-
 /* As an older version has left them: in one place, each with what the other does not know. */
 static void test_two_that_share_a_place_remove_nothing_of_each_other(void **state)
 {
@@ -175,12 +153,12 @@ static void test_two_that_share_a_place_remove_nothing_of_each_other(void **stat
 }
 
 /* The configuration calls it something else; the URL is as it was. */
-static void check_a_target_that_is_renamed_keeps_all_it_has(unsigned level)
+static void test_a_target_that_is_renamed_keeps_all_it_has(void **state)
 {
+    (void)state;
     struct world *world = backup_world();
     int64_t before = sr_store_revision(world->fixture.store);
     struct picture picture = take_picture(world);
-    world->level = level;
     static char near[] = "near";
     world->target.name = near;
     world_run(world, MINUTE, SECOND);
@@ -199,14 +177,6 @@ static void check_a_target_that_is_renamed_keeps_all_it_has(unsigned level)
     world_close(world);
 }
 
-static void test_a_target_that_is_renamed_keeps_all_it_has(void **state)
-{
-    (void)state;
-    check_a_target_that_is_renamed_keeps_all_it_has(SR_FEATURE_LEVEL);
-    check_a_target_that_is_renamed_keeps_all_it_has(
-        SR_FEATURE_LEVEL_BACKUP); /* while not all members are new */
-}
-
 static void forget_target(struct world *world)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
@@ -219,11 +189,11 @@ static void forget_target(struct world *world)
 }
 
 /* "What lies there stays", says its help. */
-static void check_a_target_that_was_forgotten_keeps_all_it_has(unsigned level)
+static void test_a_target_that_was_forgotten_keeps_all_it_has(void **state)
 {
+    (void)state;
     struct world *world = backup_world();
     struct picture picture = take_picture(world);
-    world->level = level;
     forget_target(world);
     world_run(world, MINUTE, SECOND);
     live(world, 5);
@@ -232,14 +202,6 @@ static void check_a_target_that_was_forgotten_keeps_all_it_has(unsigned level)
     sr_plan_free(plan);
     expect_still_there(world, &picture);
     world_close(world);
-}
-
-static void test_a_target_that_was_forgotten_keeps_all_it_has(void **state)
-{
-    (void)state;
-    check_a_target_that_was_forgotten_keeps_all_it_has(SR_FEATURE_LEVEL);
-    check_a_target_that_was_forgotten_keeps_all_it_has(
-        SR_FEATURE_LEVEL_BACKUP); /* while not all members are new */
 }
 
 /* Another key signs since a member was removed. What the one before has signed goes when its time
@@ -318,7 +280,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_cluster_made_anew_ships_beside_the_lost_one),
         cmocka_unit_test(test_changes_alone_keep_a_place),
-        cmocka_unit_test(test_nothing_is_shipped_where_not_all_can_follow),
         cmocka_unit_test(test_two_that_share_a_place_remove_nothing_of_each_other),
         cmocka_unit_test(test_a_target_that_is_renamed_keeps_all_it_has),
         cmocka_unit_test(test_a_target_that_was_forgotten_keeps_all_it_has),

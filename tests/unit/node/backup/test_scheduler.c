@@ -43,12 +43,6 @@ static bool is_member(void *arg, uint64_t member)
     return true;
 }
 
-static unsigned level(void *arg)
-{
-    (void)arg;
-    return SR_FEATURE_LEVEL;
-}
-
 static enum sr_api_error change(void *arg, const Strongroom__BackupChange *wanted)
 {
     struct threads *threads = arg;
@@ -93,7 +87,6 @@ static void start(struct threads *threads)
                 .monotonic_ns = monotonic_ns,
                 .rank = rank,
                 .is_member = is_member,
-                .feature_level = level,
                 .change = change,
                 .arg = threads},
     };

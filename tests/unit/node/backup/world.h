@@ -54,7 +54,6 @@ struct world {
     struct sr_config_backup config;
     struct sr_recovery_private *recovery;
     struct member members[3];
-    unsigned level;  /* that it acts at */
     unsigned leader; /* number; 0: none */
     unsigned gone;   /* number of one that was removed from the cluster; 0: none */
     uint64_t removals;
@@ -89,11 +88,6 @@ static inline enum sr_backup_rank world_rank(void *arg)
 static inline bool world_is_member(void *arg, uint64_t member)
 {
     return ((struct member *)arg)->world->gone != member;
-}
-
-static inline unsigned world_level(void *arg)
-{
-    return ((struct member *)arg)->world->level;
 }
 
 static inline void world_kill(struct member *member)
@@ -177,7 +171,6 @@ static inline void world_start(struct world *world, unsigned number)
                                           .monotonic_ns = world_monotonic_ns,
                                           .rank = world_rank,
                                           .is_member = world_is_member,
-                                          .feature_level = world_level,
                                           .change = world_change,
                                           .arg = member};
     context->recovery[0] = world->recovery->public_half;
@@ -240,7 +233,6 @@ static inline struct world *world_open(uint64_t every_ms)
                                               .claim_timeout_ms = 30 * SECOND};
     world->config.retention.last = 100;
     world->config.retention.changes_days = 35;
-    world->level = SR_FEATURE_LEVEL;
     world->leader = 1;
     world->now_ms = MIDNIGHT;
     fixture_ok(sr_recovery_generate(&world->recovery, &err), &err);

@@ -27,7 +27,6 @@ static struct world {
     size_t offsite_changes;
     uint64_t keep_history_revisions;
     int64_t compacted; /* what it asked for */
-    unsigned told_level;
     bool offsite;
     enum sr_api_error refuse; /* every change; NONE: apply it */
     uint64_t moved_to;
@@ -116,12 +115,6 @@ static enum sr_api_error sample_it(void *arg, int64_t revision, uint64_t time_ms
     return SR_API_NONE;
 }
 
-static void tell_level(void *arg, unsigned level)
-{
-    (void)arg;
-    world.told_level = level;
-}
-
 static void report(void *arg, const struct sr_store_check *check)
 {
     (void)arg;
@@ -171,7 +164,6 @@ static void new_controller(unsigned feature_level)
                 .backup = offsite_it,
                 .compact = compact_it,
                 .sample = sample_it,
-                .set_feature_level = tell_level,
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,
@@ -246,24 +238,12 @@ static void nobody_is_taken_by_surprise(void **state)
     world.levels[1] = 0; /* not seen yet */
     rounds(20);
     assert_int_equal(sr_controller_feature_level(world.controller), 0);
-    world.levels[1] = 1; /* an old one */
-    rounds(20);
-    assert_int_equal(sr_controller_feature_level(world.controller), 1);
     assert_int_equal(world.changes, 0);
-    world.levels[1] = 2; /* upgraded */
+    world.levels[1] = 1; /* an older version */
     rounds(1);
+    assert_int_equal(sr_controller_feature_level(world.controller), 1);
     assert_int_equal(world.changes, 1);
     assert_true(sr_store_membership_epoch(((struct fixture *)*state)->store) == 1);
-}
-
-static void a_node_held_back_changes_nothing(void **state)
-{
-    (void)state;
-    new_controller(1);
-    world.leads = true;
-    rounds(100);
-    assert_int_equal(world.changes, 0);
-    assert_int_equal(sr_controller_feature_level(world.controller), 1);
 }
 
 static void the_lowest_in_the_record_counts(void **state)
@@ -316,7 +296,7 @@ static void a_data_directory_is_published_once_all_know_what_that_is(void **stat
     assert_incarnations(0, 0, 99);
 }
 
-/* Only where it is wanted, and only when every member knows what it is. */
+/* Only where it is wanted. */
 static void the_leader_founds_the_offsite_record(void **state)
 {
     const struct sr_store *store = ((struct fixture *)*state)->store;
@@ -336,7 +316,6 @@ static void the_leader_founds_the_offsite_record(void **state)
     assert_true(sr_store_catalog_epoch(store) == 1);
     rounds(20);
     assert_int_equal(world.offsite_changes, 1);
-    assert_int_equal(world.told_level, 3);
 }
 
 static void the_leader_compacts_history(void **state)
@@ -382,25 +361,6 @@ static void a_removal_gives_archives_other_keys(void **state)
     assert_memory_not_equal(before->public_key, after->public_key, sizeof(after->public_key));
     sr_backup_secret_free(before);
     sr_backup_secret_free(after);
-}
-
-static void no_offsite_record_while_one_member_is_older(void **state)
-{
-    const struct sr_store *store = ((struct fixture *)*state)->store;
-    world.levels[0] = 3;
-    world.levels[1] = 2;
-    world.offsite = true;
-    new_controller(3);
-    world.leads = true;
-    rounds(100);
-    assert_int_equal(world.offsite_changes, 0);
-    assert_int_equal(world.told_level, 2);
-    assert_true(sr_store_membership_epoch(store) >= 1); /* what the older one knows goes on */
-    applied(*state, publish_member(member(6, "c", true, 3)));
-    rounds(2);
-    assert_int_equal(world.told_level, 3);
-    assert_int_equal(world.offsite_changes, 1);
-    assert_true(sr_store_catalog_epoch(store) == 1);
 }
 
 static void a_failed_bootstrap_is_tried_again_later(void **state)
@@ -653,14 +613,12 @@ int main(void)
         TEST(all_learn_that_the_disk_is_full),
         TEST(an_alarm_that_is_not_heard_is_raised_again),
         TEST(nobody_is_taken_by_surprise),
-        TEST(a_node_held_back_changes_nothing),
         TEST(the_lowest_in_the_record_counts),
         TEST(the_record_knows_each_data_directory_from_the_start),
         TEST(a_data_directory_is_published_once_all_know_what_that_is),
         TEST(the_leader_founds_the_offsite_record),
         TEST(the_leader_compacts_history),
         TEST(a_removal_gives_archives_other_keys),
-        TEST(no_offsite_record_while_one_member_is_older),
         TEST(a_failed_bootstrap_is_tried_again_later),
         TEST(a_failed_change_is_tried_again_later),
         TEST(what_a_node_is_gets_published),

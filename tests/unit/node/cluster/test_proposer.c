@@ -97,8 +97,7 @@ static void nothing_happens_before_the_start_and_after_the_stop(void **state)
     assert_int_equal(proposed, 0);
 }
 
-/* A member that does not know it would have to stop. */
-static void offsite_changes_wait_for_the_last_member(void **state)
+static void backup_changes_are_proposed(void **state)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRenew renew = STRONGROOM__BACKUP_RENEW__INIT;
@@ -106,19 +105,11 @@ static void offsite_changes_wait_for_the_last_member(void **state)
     change.renew = &renew;
     renew.number = 9;
     sr_proposer_start(*state, some_consensus());
-    assert_int_equal(sr_proposer_backup(*state, &change, "n1", 10000), SR_API_BACKUP_LEVEL);
-    sr_proposer_set_feature_level(*state, 2);
-    assert_int_equal(sr_proposer_backup(*state, &change, "n1", 10000), SR_API_BACKUP_LEVEL);
-    assert_int_equal(proposed, 0);
-    assert_int_equal(remove_seven(*state, 10000), SR_API_NONE);
-    sr_proposer_set_feature_level(*state, 3);
     assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_NONE);
     assert_string_equal(last_actor, "n2");
     answer_with = SR_API_BACKUP_CLAIM_LOST;
     assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_BACKUP_CLAIM_LOST);
-    sr_proposer_set_feature_level(*state, 0); /* a place was taken by an older one */
-    assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_BACKUP_LEVEL);
-    assert_int_equal(proposed, 3);
+    assert_int_equal(proposed, 2);
 }
 
 static void patience_has_an_end(void **state)
@@ -157,7 +148,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(outcomes_are_told, setup, teardown),
         cmocka_unit_test_setup_teardown(nothing_happens_before_the_start_and_after_the_stop, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(offsite_changes_wait_for_the_last_member, setup, teardown),
+        cmocka_unit_test_setup_teardown(backup_changes_are_proposed, setup, teardown),
         cmocka_unit_test_setup_teardown(patience_has_an_end, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stop_wakes_who_waits, setup, teardown),
     };

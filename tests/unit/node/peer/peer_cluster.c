@@ -35,9 +35,6 @@ void cluster_init(struct cluster *cluster)
         cluster->members[i] = (struct sr_peer_member){
             .id = ID_OF(i), .name = names[i], .address = cluster->addresses[i]};
     }
-    for (size_t i = 0; i < MEMBERS; i++) {
-        cluster->levels[i] = 2;
-    }
 }
 
 static struct node *node_of(void *arg)
@@ -97,7 +94,7 @@ void cluster_open_node(struct cluster *cluster, size_t index, const char *stem, 
         .member_count = MEMBERS,
         .listen = cluster->addresses[index],
         .tls = &files,
-        .feature_level = cluster->levels[index],
+        .feature_level = 2,
         .events = {.on_frame = on_frame, .on_link = on_link, .on_removed = on_removed},
         .arg = &cluster->nodes[index]};
     struct sr_err err = {0};

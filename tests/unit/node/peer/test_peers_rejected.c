@@ -164,7 +164,7 @@ static void a_hello_that_does_not_fit_is_answered_with_the_reason(void **state)
     refuse_hello(&cluster, set_stranger, REFUSED(WRONG_MEMBER), "not another member");
     refuse_hello(&cluster, set_self, REFUSED(WRONG_MEMBER), "not another member");
     refuse_hello(&cluster, set_other, REFUSED(CERTIFICATE), "certificate does not name");
-    refuse_hello(&cluster, set_format, REFUSED(FORMAT), "peer format 2");
+    refuse_hello(&cluster, set_format, REFUSED(FORMAT), "peer format 3");
     refuse_hello(&cluster, set_incompatible, REFUSED(FORMAT), "peer features 0x4");
     /* What may be ignored is. */
     struct puppet puppet = {.compatible = UINT64_MAX};

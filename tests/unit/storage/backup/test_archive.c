@@ -149,12 +149,15 @@ static void a_header_is_seen_without_keys(void **state)
     assert_memory_equal(header.id, info.header.id, sizeof(header.id));
     assert_int_equal(sr_archive_peek(archive.data, SR_ARCHIVE_HEADER_BYTES - 1, &header, &err),
                      SR_CORRUPT);
-    archive.data[8 + 3] = 2; /* its format */
+    archive.data[8 + 3] = 3; /* its format */
     assert_int_equal(sr_archive_peek(archive.data, archive.size, &header, &err), SR_FORMAT);
     archive.data[8 + 3] = 1;
+    assert_int_equal(sr_archive_peek(archive.data, archive.size, &header, &err), SR_FORMAT);
+    assert_non_null(strstr(err.text, "strongroom cluster import-etcd"));
+    archive.data[8 + 3] = 2;
     archive.data[8 + 4 + 4] = 1; /* an incompatible feature */
     assert_int_equal(sr_archive_peek(archive.data, archive.size, &header, &err), SR_FORMAT);
-    assert_string_equal(err.text, "an archive of format 1, features 0x1000000");
+    assert_string_equal(err.text, "an archive of format 2, features 0x1000000");
     sr_buf_close(&archive);
 }
 

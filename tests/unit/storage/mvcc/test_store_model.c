@@ -349,9 +349,7 @@ static void crash(void)
 {
     uint64_t durable = sr_store_durable_index(fixture.store);
 
-    bool was_short = fixture.store->lmdb.may_shorten;
     fixture_reopen(&fixture);
-    fixture.store->lmdb.may_shorten = !was_short; /* both forms of records, side by side */
     assert_int_equal(sr_store_applied_index(fixture.store), durable);
     for (size_t i = 0; i < KEYS; i++) {
         struct model_key *key = &model.keys[i];

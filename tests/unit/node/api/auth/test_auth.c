@@ -994,25 +994,6 @@ static void no_password_is_in_a_command(void **state)
     call_cancel(world, test);
 }
 
-static void nothing_is_proposed_that_a_member_does_not_know(void **state)
-{
-    struct world *world = *state;
-    consensus.feature_level = SR_FEATURE_LEVEL_LEASES - 1;
-    expect_error(add_user(world, "", "root", "root"), SR_API_LEASES_LEVEL);
-    expect_error(add_role(world, "", "care"), SR_API_LEASES_LEVEL);
-    put(world, "a", "1");
-    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    request.key = bytes("a");
-    struct test_call *test = call(world, "/etcdserverpb.KV/Put", &request.base);
-    struct sr_proposal *proposal = take_proposal();
-    Strongroom__Command *command =
-        strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
-    assert_null(command->user);
-    strongroom__command__free_unpacked(command, NULL);
-    sr_proposal_free(proposal);
-    call_cancel(world, test);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_open, world_close)
 
 int main(void)
@@ -1050,7 +1031,6 @@ int main(void)
         TEST(an_observer_ends_when_its_token_expires),
         TEST(passwords_follow_the_rules),
         TEST(no_password_is_in_a_command),
-        TEST(nothing_is_proposed_that_a_member_does_not_know),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -159,11 +159,9 @@ static void members_cannot_be_changed_before_there_is_a_record(void **state)
     struct world *world = *state;
     expect_error(member_remove(world, 5), SR_API_MEMBERSHIP_UNKNOWN);
     expect_error(member_add(world, "https://d:1", false), SR_API_MEMBERSHIP_UNKNOWN);
-    consensus.feature_level = 1;
-    expect_error(member_remove(world, 5), SR_API_CLUSTER_LEVEL);
     consensus.feature_level = 0; /* somebody has not been seen */
-    expect_error(member_promote(world, 5), SR_API_CLUSTER_LEVEL);
-    expect_error(member_update(world, 5, "https://d:1"), SR_API_CLUSTER_LEVEL);
+    expect_error(member_promote(world, 5), SR_API_MEMBERSHIP_UNKNOWN);
+    expect_error(member_update(world, 5, "https://d:1"), SR_API_MEMBERSHIP_UNKNOWN);
     assert_int_equal(consensus.proposal_count, 0);
 }
 
@@ -305,32 +303,18 @@ static void one_removal_at_a_time(void **state)
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
 }
 
-/* How many the record says are leaving, after one was removed from a cluster that acts at @level.
- */
-static size_t count_leaving(struct world *world, unsigned level)
+static void who_leaves_stays_in_the_record(void **state)
 {
+    struct world *world = *state;
     Strongroom__Membership *record = NULL;
-    consensus.feature_level = level;
     found_cluster(world);
     set_progress(7, SR_ROLE_NONE, false);
     struct test_call *test = member_remove(world, 7);
     settle(world);
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
     assert_int_equal(sr_store_membership(world->store, &record, NULL), SR_OK);
-    size_t count = record->n_leaving;
+    assert_int_equal(record->n_leaving, 1);
     strongroom__membership__free_unpacked(record, NULL);
-    return count;
-}
-
-static void who_leaves_stays_in_the_record(void **state)
-{
-    assert_int_equal(count_leaving(*state, SR_FEATURE_LEVEL_TRUST), 1);
-}
-
-/* Members of before would refuse to apply it. */
-static void members_of_before_are_not_told_who_leaves(void **state)
-{
-    assert_int_equal(count_leaving(*state, SR_FEATURE_LEVEL_TRUST - 1), 0);
 }
 
 static void a_caller_may_leave_while_it_settles(void **state)
@@ -661,7 +645,6 @@ int main(void)
         TEST(a_removal_that_takes_long_is_answered_too),
         TEST(one_removal_at_a_time),
         TEST(who_leaves_stays_in_the_record),
-        TEST(members_of_before_are_not_told_who_leaves),
         TEST(a_caller_may_leave_while_it_settles),
         TEST(a_change_that_met_another_epoch_is_judged_anew),
         TEST(it_is_not_tried_for_ever),

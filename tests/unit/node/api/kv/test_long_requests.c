@@ -123,29 +123,24 @@ static void deleted_keys_do_not_disable_an_ordinary_transaction(void **state)
     expect_error(test, SR_API_TXN_TOO_LONG);
 }
 
-/* The state may have grown until a transaction is applied. Members of before would refuse to apply
- * a command that says how much work it may cost. */
-static void a_transaction_says_what_it_may_cost_once_all_members_know(void **state)
+/* The state may have grown until a transaction is applied. */
+static void a_transaction_says_what_it_may_cost(void **state)
 {
     struct world *world = *state;
     struct txn txn;
     put_many(world, "key", KEYS);
     txn_init(&txn, 1, 1, true);
-    for (unsigned level = SR_FEATURE_LEVEL_TRUST - 1; level <= SR_FEATURE_LEVEL_TRUST; level++) {
-        consensus.feature_level = level;
-        size_t proposals = consensus.proposal_count;
-        struct test_call *test = call(world, TXN, &txn.request.base);
-        turns(world);
-        assert_int_equal(consensus.proposal_count, proposals + 1);
-        struct sr_proposal *proposal = take_proposal();
-        Strongroom__Command *command =
-            strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
-        assert_int_equal(command->txn_max_cost,
-                         level < SR_FEATURE_LEVEL_TRUST ? 0 : SR_TXN_COST_MAX);
-        strongroom__command__free_unpacked(command, NULL);
-        sr_proposal_free(proposal);
-        call_cancel(world, test);
-    }
+    size_t proposals = consensus.proposal_count;
+    struct test_call *test = call(world, TXN, &txn.request.base);
+    turns(world);
+    assert_int_equal(consensus.proposal_count, proposals + 1);
+    struct sr_proposal *proposal = take_proposal();
+    Strongroom__Command *command =
+        strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
+    assert_int_equal(command->txn_max_cost, SR_TXN_COST_MAX);
+    strongroom__command__free_unpacked(command, NULL);
+    sr_proposal_free(proposal);
+    call_cancel(world, test);
 }
 
 /* Others do not take their answers: who asks for much waits until they did, or were cut off. */
@@ -181,7 +176,7 @@ int main(void)
         TEST(transactions_that_would_hold_up_all_writes_are_refused),
         TEST(deleted_keys_do_not_disable_an_ordinary_transaction),
         TEST(large_answers_wait_for_memory),
-        TEST(a_transaction_says_what_it_may_cost_once_all_members_know),
+        TEST(a_transaction_says_what_it_may_cost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

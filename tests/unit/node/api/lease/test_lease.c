@@ -93,14 +93,8 @@ static void grants_are_refused_before_the_log(void **state)
 {
     struct world *world = *state;
     expect_error(call_grant(world, 1, SR_LEASE_TTL_MAX + 1), SR_API_LEASE_TTL_TOO_LARGE);
-    consensus.feature_level = 4;
-    expect_error(call_grant(world, 1, 60), SR_API_LEASES_LEVEL);
-    expect_error(call_revoke(world, 1), SR_API_LEASE_NOT_FOUND);
     assert_int_equal(consensus.proposal_count, 0);
-    consensus.feature_level = 5;
-    grant(world, 1, 60);
-    /* A member has not been seen since this node started: there are leases all the same. */
-    consensus.feature_level = 0;
+    consensus.feature_level = 0; /* leases do not wait until every member has been seen */
     grant(world, 2, 60);
 }
 

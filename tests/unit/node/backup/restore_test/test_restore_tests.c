@@ -91,7 +91,6 @@ static struct drills *begin(unsigned number)
                 .monotonic_ns = drills_monotonic_ns,
                 .rank = drills_rank,
                 .is_member = world_is_member,
-                .feature_level = world_level,
                 .change = drills_change,
                 .arg = drills},
     };
@@ -518,7 +517,7 @@ static void put_proof(struct drills *drills, const uint8_t *seed, bool good, boo
     static char reason[] = "it does not fit";
     static char prover[] = "elsewhere";
     uint8_t id[SR_ARCHIVE_ID_BYTES] = {9};
-    proof.format = 1;
+    proof.format = SR_MANIFEST_FORMAT;
     proof.cluster_id = FIXTURE_CLUSTER;
     proof.target = target;
     proof.sequence = entry->sequence;

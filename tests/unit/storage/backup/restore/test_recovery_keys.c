@@ -77,38 +77,11 @@ static void test_nothing_is_written_and_the_new_key_restores(void **state)
     world_close(world);
 }
 
-/* Nothing that an older member would have to stop at is said to it. */
-static void test_a_cluster_of_mixed_versions_waits_with_it(void **state)
-{
-    struct world *world = world_open(DAY);
-    (void)state;
-    world->level = SR_FEATURE_LEVEL_BACKUP;
-    world_run(world, MINUTE, SECOND);
-    ship_changes(world, 3);
-    new_key(world);
-    for (unsigned number = 1; number <= 3; number++) {
-        world_restart(world, number);
-    }
-    world_run(world, 10 * MINUTE, SECOND);
-    Strongroom__BackupCatalog *record = world_record(world);
-    assert_int_equal(record->n_entry, 1);
-    for (size_t i = 0; i < record->n_chain; i++) {
-        assert_int_equal(record->chain[i]->keys.len, 0);
-        assert_int_equal(record->chain[i]->keys_since, 0);
-    }
-    world_record_free(record);
-    world->level = SR_FEATURE_LEVEL_TRUST;
-    world_run(world, MINUTE, SECOND);
-    assert_int_equal(snapshots(world), 2);
-    world_close(world);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_new_key_restores_at_once),
         cmocka_unit_test(test_nothing_is_written_and_the_new_key_restores),
-        cmocka_unit_test(test_a_cluster_of_mixed_versions_waits_with_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -205,8 +205,7 @@ static void what_was_remembered_at_a_boundary_is_restored(void **state)
     chain_close(&chain);
 }
 
-/* For how long ids are remembered goes on where it was, and more of them than are counted without a
- * clock are there. */
+/* For how long ids are remembered goes on where it was. */
 static void the_clock_of_request_ids_is_restored(void **state)
 {
     struct fixture *source = *state;
@@ -217,7 +216,7 @@ static void the_clock_of_request_ids_is_restored(void **state)
     uint64_t id = 0;
     (void)apply(source, init_members(1, &one));
     for (uint64_t part = 0; part < 2; part++) {
-        while (id < (part + 1) * (SR_DEDUP_ENTRIES_MAX / 2 + 1000)) {
+        while (id < (part + 1) * 5000) {
             Strongroom__Command *command = with_id(put_text("k", "v"), id++);
             command->wall_ms = date_ms += 5;
             (void)apply(source, command);

@@ -219,49 +219,17 @@ static size_t rows_on_disk(struct fixture *fixture)
     return stat.ms_entries;
 }
 
-/* The oldest are forgotten first, in memory and on disk, and the number never grows beyond. */
-static void the_oldest_are_forgotten_first(void **state)
-{
-    struct fixture *fixture = *state;
-    const uint64_t max = SR_DEDUP_ENTRIES_MAX;
-    apply_ids(fixture, 0, 1000);
-    fixture_flush(fixture);
-    apply_ids(fixture, 1000, max);
-    fixture_flush(fixture);
-    assert_int_equal(sr_requests_count(fixture->store), max);
-    assert_int_equal(rows_on_disk(fixture), max);
-    int64_t revision = sr_store_revision(fixture->store);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 0)), 2); /* the oldest */
-    apply_ids(fixture, max, max + 1500);
-    revision += 1500;
-    assert_int_equal(sr_store_revision(fixture->store), revision);
-    assert_int_equal(sr_requests_count(fixture->store), max);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 1500)), 1502);
-    /* What was forgotten is new, and pushes out the next one. */
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 0)), revision + 1);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 1501)), 1503);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 1500)), revision + 2);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 1502)), 1504);
-    fixture_flush(fixture);
-    assert_int_equal(rows_on_disk(fixture), max);
-    assert_int_equal(sr_requests_count(fixture->store), max);
-}
-
 static void what_is_remembered_survives_restarts(void **state)
 {
     struct fixture *fixture = *state;
-    const uint64_t max = SR_DEDUP_ENTRIES_MAX;
-    apply_ids(fixture, 0, max + 100);
+    apply_ids(fixture, 0, 1000);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    assert_int_equal(sr_requests_count(fixture->store), max);
-    assert_int_equal(rows_on_disk(fixture), max);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 100)), 102);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), max + 99)), (int64_t)max + 101);
-    int64_t revision = sr_store_revision(fixture->store);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 99)), revision + 1);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 100)), revision + 2);
-    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 102)), 104);
+    assert_int_equal(sr_requests_count(fixture->store), 1000);
+    assert_int_equal(rows_on_disk(fixture), 1000);
+    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 0)), 2);
+    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 999)), 1001);
+    assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 1000)), 1002);
 }
 
 /* ---- by time ---- */
@@ -274,12 +242,10 @@ static Strongroom__Command *dated(Strongroom__Command *command)
     return command;
 }
 
-/* A cluster whose members all know feature level 4. */
-static void act_at_four(struct fixture *fixture)
+static void start_clock(struct fixture *fixture)
 {
-    Strongroom__MemberInfo *one = member(fixture->options.member_id, "a", true, 4);
     date_ms = UINT64_C(1800000000000);
-    applied(fixture, dated(init_members(1, &one)));
+    applied(fixture, dated(put_text("time", "starts")));
 }
 
 /* Something is written each second. */
@@ -319,8 +285,8 @@ static bool takes_effect(struct fixture *fixture, uint64_t id)
 static void an_id_is_remembered_for_ten_minutes_however_many_come(void **state)
 {
     struct fixture *fixture = *state;
-    const uint64_t many = SR_DEDUP_ENTRIES_MAX * 2;
-    act_at_four(fixture);
+    const uint64_t many = 131072;
+    start_clock(fixture);
     assert_true(takes_effect(fixture, 0));
     apply_dated_ids(fixture, 1, many);
     assert_false(takes_effect(fixture, 0));
@@ -343,7 +309,7 @@ static void an_id_is_remembered_for_ten_minutes_however_many_come(void **state)
 static void a_clock_that_jumps_makes_nobody_forget(void **state)
 {
     struct fixture *fixture = *state;
-    act_at_four(fixture);
+    start_clock(fixture);
     assert_true(takes_effect(fixture, 1));
     date_ms += UINT64_C(86400000);
     let_pass(fixture, 1);
@@ -363,7 +329,7 @@ static void a_new_id_waits_until_there_is_room(void **state)
     sr_store_close(fixture->store);
     fixture->options.timed_requests_max = 100;
     fixture_open(fixture);
-    act_at_four(fixture);
+    start_clock(fixture);
     apply_dated_ids(fixture, 0, 99);
     let_pass(fixture, 60);
     assert_true(takes_effect(fixture, 99));
@@ -386,8 +352,8 @@ static void all_nodes_forget_the_same(void **state)
     fixture_init(&restless);
     restless.options.member_id = steady->options.member_id;
     fixture_open(&restless);
-    act_at_four(steady);
-    act_at_four(&restless);
+    start_clock(steady);
+    start_clock(&restless);
     for (uint64_t id = 0; id < 3000; id++) {
         uint64_t again = id - fixture_random(&seed) % (id < 1000 ? id + 1 : 1000);
         date_ms += fixture_random(&seed) % 2000;
@@ -486,7 +452,6 @@ int main(void)
         commands_test(a_retry_in_the_same_entry),
         commands_test(answers_are_remembered_unasked),
         commands_test(the_bound_is_the_same_for_all),
-        commands_test(the_oldest_are_forgotten_first),
         commands_test(what_is_remembered_survives_restarts),
         commands_test(an_id_is_remembered_for_ten_minutes_however_many_come),
         commands_test(a_clock_that_jumps_makes_nobody_forget),

@@ -15,23 +15,23 @@ static void assert_same(const struct sr_version *a, const struct sr_version *b)
     assert_memory_equal(packed[0], packed[1], SR_HEADER_BYTES);
 }
 
-static void check_header(struct sr_version version, bool is_short)
+static void check_header(struct sr_version version)
 {
     uint8_t bytes[SR_ANY_HEADER_BYTES + 1] = {0};
     struct sr_version got = {.mod_revision = version.mod_revision};
-    struct sr_bytes packed = {bytes, sr_header_pack_index(bytes, is_short, &version)};
+    struct sr_bytes packed = {bytes, sr_header_pack_index(bytes, &version)};
 
     assert_true(packed.size <= SR_ANY_HEADER_BYTES);
-    assert_int_equal(sr_header_unpack_index(packed, is_short, &got, NULL), SR_OK);
+    assert_int_equal(sr_header_unpack_index(packed, &got, NULL), SR_OK);
     assert_same(&got, &version);
     for (struct sr_bytes other = {bytes, 0}; other.size <= packed.size + 1; other.size++) {
-        assert_int_equal(sr_header_unpack_index(other, is_short, &got, NULL),
+        assert_int_equal(sr_header_unpack_index(other, &got, NULL),
                          other.size == packed.size ? SR_OK : SR_CORRUPT);
     }
     version.value_size = 1;
-    packed.size = 1 + sr_header_pack_record(bytes + 1, is_short, &version);
+    packed.size = 1 + sr_header_pack_record(bytes + 1, &version);
     got = (struct sr_version){.mod_revision = version.mod_revision, .sub = version.sub};
-    assert_int_equal(sr_header_unpack_record(packed, is_short, &got, NULL), SR_OK);
+    assert_int_equal(sr_header_unpack_record(packed, &got, NULL), SR_OK);
     assert_same(&got, &version);
 }
 
@@ -46,42 +46,8 @@ static void headers_keep_their_extremes(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
-        check_header(versions[i], false);
-        check_header(versions[i], true);
+        check_header(versions[i]);
     }
-}
-
-static uint32_t features_of(struct fixture *fixture)
-{
-    struct sr_lmdb *lmdb = &fixture->store->lmdb;
-    uint32_t features = 0;
-    uint32_t dek_id;
-    MDB_txn *txn;
-
-    assert_int_equal(mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn), 0);
-    assert_int_equal(sr_lmdb_format_check(lmdb, txn, &fixture->options, &features, &dek_id, NULL),
-                     SR_OK);
-    mdb_txn_abort(txn);
-    return features;
-}
-
-static void older_versions_are_shut_out_by_the_first_short_record(void **state)
-{
-    struct fixture fixture;
-    (void)state;
-    fixture_init(&fixture);
-    fixture_open(&fixture);
-    fixture_put(&fixture, "key", "long");
-    fixture_flush(&fixture);
-    assert_int_equal(features_of(&fixture), 0);
-    fixture.store->lmdb.may_shorten = true;
-    fixture_put(&fixture, "key", "short");
-    fixture_flush(&fixture);
-    fixture_reopen(&fixture);
-    assert_int_equal(features_of(&fixture), SR_STORE_SHORT);
-    assert_string_equal(fixture_get(&fixture, "key", 2), "long");
-    assert_string_equal(fixture_get(&fixture, "key", 3), "short");
-    fixture_close(&fixture);
 }
 
 /* New keys of @key_bytes with values of 256 bytes: in random order, or ascending if @seed is NULL.
@@ -125,7 +91,6 @@ static int64_t bytes_a_key(uint64_t *seed)
     fixture_init(&fixture);
     fixture.options.index_buffer_entries_max = 4000;
     fixture_open(&fixture);
-    fixture.store->lmdb.may_shorten = true;
     fixture_put(&fixture, "z", "so that no name is the last");
     for (int i = 0; i < 20; i++) {
         add_keys(&fixture, 500, 24, seed);
@@ -169,7 +134,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(headers_keep_their_extremes),
-        cmocka_unit_test(older_versions_are_shut_out_by_the_first_short_record),
         cmocka_unit_test(a_key_of_280_bytes_takes_less_than_530),
         cmocka_unit_test(a_large_index_keeps_up_between_flushes),
     };

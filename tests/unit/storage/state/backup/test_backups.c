@@ -320,8 +320,7 @@ static void a_shipment_is_checked(void **state)
     assert_catalog(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
 }
 
-/* Members of a lower level would have another record. */
-static void an_entry_is_dated_on_request(void **state)
+static void an_entry_has_the_time_of_its_newest_change(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__BackupCatalog *record = NULL;
@@ -329,13 +328,12 @@ static void an_entry_is_dated_on_request(void **state)
     applied(fixture, init_backup(3));
     for (uint64_t number = 1; number <= 2; number++) {
         Strongroom__Command *command = complete(number, 9);
-        command->backup->complete->sets_entry_time = number == 2;
         applied(fixture, claim("a", FULL, 5, 1));
         applied(fixture, command);
     }
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(record->n_entry, 2);
-    assert_int_equal(record->entry[0]->newest_change_ms, 0);
+    assert_int_equal(record->entry[0]->newest_change_ms, 1900);
     assert_int_equal(record->entry[1]->newest_change_ms, 1900);
     strongroom__backup_catalog__free_unpacked(record, NULL);
 }
@@ -755,41 +753,6 @@ static void what_leaves_the_cluster_has_nothing_of_it(void **state)
 
 /* ---- Versions, alarms ---- */
 
-static void a_lower_level_refuses_rather_than_skips(void **state)
-{
-    struct fixture *fixture = *state;
-    struct sr_buf batch = {0};
-    struct sr_err err = {0};
-    sr_store_close(fixture->store);
-    fixture->options.feature_level = SR_FEATURE_LEVEL_BACKUP - 1;
-    fixture_open(fixture);
-    applied(fixture, init_voters(3));
-    applied(fixture, put_text("a", "1"));
-    batch_add(&batch, init_backup(3));
-    assert_int_equal(apply_batch(fixture, &batch, &err), SR_FORMAT);
-    assert_non_null(strstr(err.text, "feature level 3"));
-    assert_int_equal(sr_store_failure(fixture->store, &err), SR_FORMAT);
-    sr_buf_close(&batch);
-}
-
-static void a_date_needs_its_level(void **state)
-{
-    struct fixture *fixture = *state;
-    Strongroom__Command *command = complete(1, 9);
-    struct sr_buf batch = {0};
-    struct sr_err err = {0};
-    sr_store_close(fixture->store);
-    fixture->options.feature_level = SR_FEATURE_LEVEL_TRUST;
-    fixture_open(fixture);
-    applied(fixture, init_backup(3));
-    applied(fixture, claim("a", FULL, 5, 1));
-    command->backup->complete->sets_entry_time = true;
-    batch_add(&batch, command);
-    assert_int_equal(apply_batch(fixture, &batch, &err), SR_FORMAT);
-    assert_non_null(strstr(err.text, "feature level 5"));
-    sr_buf_close(&batch);
-}
-
 static void a_change_of_a_newer_version_is_not_half_understood(void **state)
 {
     struct fixture *fixture = *state;
@@ -848,7 +811,7 @@ int main(void)
         TEST(changes_go_on_under_one_claim),
         TEST(a_completion_that_comes_twice_counts_once),
         TEST(a_shipment_is_checked),
-        TEST(an_entry_is_dated_on_request),
+        TEST(an_entry_has_the_time_of_its_newest_change),
         TEST(a_failure_is_noted_until_the_next_success),
         TEST(drills_are_noted),
         TEST(the_last_proven_one_is_not_pruned),
@@ -861,8 +824,6 @@ int main(void)
         TEST(snapshots_carry_it),
         TEST(a_snapshot_with_another_secret_is_refused),
         TEST(what_leaves_the_cluster_has_nothing_of_it),
-        TEST(a_lower_level_refuses_rather_than_skips),
-        TEST(a_date_needs_its_level),
         TEST(a_change_of_a_newer_version_is_not_half_understood),
         TEST(a_change_that_says_nothing_has_no_effect),
         TEST(alarms_do_not_stop_it),

@@ -263,9 +263,7 @@ static void a_member_has_one_data_directory_for_ever(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
-    assert_int_equal(sr_store_required_feature_level(fixture->store), 2);
     applied(fixture, publish_member(with_incarnation(member(2, "b", true, 4), 7)));
-    assert_int_equal(sr_store_required_feature_level(fixture->store), 4);
     apply_fails(fixture, publish_member(with_incarnation(member(2, "b", true, 4), 8)),
                 SR_API_MEMBER_CLAIMED);
     applied(fixture, publish_member(member(2, "d", true, 4))); /* one that does not say */
@@ -290,19 +288,15 @@ static void who_leaves_can_still_be_found(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     applied(fixture, add_member(unjoined_member(4, true)));
-    applied(fixture, remove_member(1));
-    assert_int_equal(sr_store_required_feature_level(fixture->store), 2);
-    applied(fixture, remove_and_keep(4)); /* it has never had a vote */
-    assert_int_equal(sr_store_required_feature_level(fixture->store), 2);
-    applied(fixture, remove_and_keep(3));
-    assert_int_equal(sr_store_required_feature_level(fixture->store), 4);
+    applied(fixture, remove_member(4)); /* it has never had a vote */
+    applied(fixture, remove_member(3));
     Etcdserverpb__MemberRemoveResponse *response =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
-    assert_int_equal(response->n_members, 1);
+    assert_int_equal(response->n_members, 2);
     fixture_flush(fixture);
     fixture_reopen(fixture);
     Strongroom__Membership *record = record_of(fixture);
-    assert_int_equal(record->n_members, 1);
+    assert_int_equal(record->n_members, 2);
     assert_int_equal(record->n_leaving, 1);
     assert_int_equal(record->leaving[0]->id, 3);
     assert_string_equal(record->leaving[0]->name, "n3");
@@ -317,7 +311,7 @@ static void only_the_last_who_left_are_kept(void **state)
     for (uint64_t id = 100; id <= 100 + SR_MEMBERS_MAX; id++) {
         applied(fixture, add_member(unjoined_member(id, true)));
         applied(fixture, publish_member(member(id, "b", true, 4)));
-        applied(fixture, remove_and_keep(id));
+        applied(fixture, remove_member(id));
     }
     Strongroom__Membership *record = record_of(fixture);
     assert_int_equal(record->n_leaving, SR_MEMBERS_MAX);
@@ -557,10 +551,14 @@ static void a_lower_level_refuses_rather_than_skips(void **state)
     sr_store_close(fixture->store);
     fixture->options.feature_level = 1;
     fixture_open(fixture);
-    applied(fixture, put_text("a", "1"));
-    batch_add(&batch, init_voters(3));
+    Strongroom__MemberInfo *members[] = {member(1, "a", true, 1), member(2, "b", true, 2)};
+    applied(fixture, init_members(2, members));
+    assert_int_equal(sr_store_feature_level(fixture->store), 1);
+    applied(fixture, publish_member(member(1, "a", true, 2)));
+    assert_int_equal(sr_store_feature_level(fixture->store), 2);
+    batch_add(&batch, put_text("a", "1"));
     assert_int_equal(apply_batch(fixture, &batch, &err), SR_FORMAT);
-    assert_non_null(strstr(err.text, "feature level 2"));
+    assert_non_null(strstr(err.text, "feature level is 2"));
     assert_int_equal(sr_store_failure(fixture->store, &err), SR_FORMAT);
     sr_buf_close(&batch);
 }
