@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/audit/report.h"
+#include "proto/backup_service.pb-c.h"
 
 /* A restore test that is older needs attention. */
 #define RESTORE_TEST_DAYS_MAX 7
@@ -55,8 +56,9 @@ static void add_target(struct report *report, json_t *rows,
 
 void report_restore_tests(struct report *report)
 {
-    const Strongroom__V1__BackupStatusResponse *status = report_call(
-        report, "BackupStatus", NULL, &strongroom__v1__backup_status_response__descriptor);
+    const Strongroom__V1__BackupStatusResponse *status =
+        report_call(report, "/strongroom.v1.Backup/Status", NULL,
+                    &strongroom__v1__backup_status_response__descriptor);
     if (status == NULL) {
         return;
     }

@@ -139,7 +139,7 @@ static int unlock_user(struct command_context *ctx)
 {
     Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
     request.name = ctx->args[0];
-    return auth_change(ctx, "UserUnlock", &request.base, "can log in");
+    return auth_change(ctx, "/strongroom.v1.Auth/UserUnlock", &request.base, "can log in");
 }
 
 static int list_users(struct command_context *ctx)

@@ -89,7 +89,7 @@ static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err 
 {
     Strongroom__V1__BackupStatusRequest request = STRONGROOM__V1__BACKUP_STATUS_REQUEST__INIT;
     const BackupStatus *status = (const BackupStatus *)sr_remote_call(
-        remote, "BackupStatus", REMOTE_READ, &request.base,
+        remote, "/strongroom.v1.Backup/Status", REMOTE_READ, &request.base,
         &strongroom__v1__backup_status_response__descriptor, NULL, err);
     if (status != NULL && status->catalog == NULL) {
         (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue",
@@ -191,7 +191,7 @@ static int create_backup(struct arguments *arguments, struct sr_err *err)
     Strongroom__V1__BackupCreateRequest request = STRONGROOM__V1__BACKUP_CREATE_REQUEST__INIT;
     const Strongroom__V1__BackupCreateResponse *response =
         (const Strongroom__V1__BackupCreateResponse *)sr_remote_call(
-            &arguments->remote, "BackupCreate", REMOTE_ANY_CAPABLE, &request.base,
+            &arguments->remote, "/strongroom.v1.Backup/Create", REMOTE_ANY_CAPABLE, &request.base,
             &strongroom__v1__backup_create_response__descriptor, NULL, err);
     if (response == NULL) {
         return EXIT_FAILED;
@@ -242,9 +242,9 @@ static int remove_target(struct arguments *arguments, struct sr_err *err)
     Strongroom__V1__BackupRemoveTargetRequest request =
         STRONGROOM__V1__BACKUP_REMOVE_TARGET_REQUEST__INIT;
     request.target = (char *)(uintptr_t)arguments->target;
-    if (sr_remote_call(&arguments->remote, "BackupRemoveTarget", REMOTE_CHANGE, &request.base,
-                       &strongroom__v1__backup_remove_target_response__descriptor, NULL,
-                       err) == NULL) {
+    if (sr_remote_call(&arguments->remote, "/strongroom.v1.Backup/RemoveTarget", REMOTE_CHANGE,
+                       &request.base, &strongroom__v1__backup_remove_target_response__descriptor,
+                       NULL, err) == NULL) {
         return EXIT_FAILED;
     }
     output_result(json_pack("{ss ss}", "done", "forgotten", "name", arguments->target),

@@ -5,7 +5,7 @@
 #ifndef SR_CLIENT_CLI_BACKUP_PRINT_H
 #define SR_CLIENT_CLI_BACKUP_PRINT_H
 
-#include "proto/strongroom.pb-c.h"
+#include "proto/backup_service.pb-c.h"
 
 typedef Strongroom__V1__BackupStatusResponse BackupStatus;
 

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "node/api/cluster/v1.h"
 #include "node/api/core/internal.h"
+#include "proto/backup_service.pb-c.h"
 #include "storage/state/backup/backups.h"
 
 /* The backup catalogue. NULL: it could not be read, and the call has been answered. */

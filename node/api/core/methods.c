@@ -13,6 +13,7 @@
 #include "node/api/core/method.h"
 #include "node/api/erasure/erasure.h"
 #include "node/api/maintenance/node.h"
+#include "proto/backup_service.pb-c.h"
 #include "proto/election.pb-c.h"
 #include "proto/health.pb-c.h"
 #include "proto/lock.pb-c.h"
@@ -139,11 +140,11 @@ static const struct api_method methods[] = {
      api_key_rotate, ON_LEARNER | ADMIN_ONLY | AUDITED},
     {"/strongroom.v1.Encryption/Rewrap", &strongroom__v1__key_rewrap_request__descriptor,
      api_key_rewrap, ON_ANY | ADMIN_ONLY | AUDITED},
-    {"/strongroom.v1.Cluster/BackupStatus", &strongroom__v1__backup_status_request__descriptor,
+    {"/strongroom.v1.Backup/Status", &strongroom__v1__backup_status_request__descriptor,
      api_backup_status, ON_ANY},
-    {"/strongroom.v1.Cluster/BackupCreate", &strongroom__v1__backup_create_request__descriptor,
+    {"/strongroom.v1.Backup/Create", &strongroom__v1__backup_create_request__descriptor,
      api_backup_create, ADMIN_ONLY | AUDITED},
-    {"/strongroom.v1.Cluster/BackupRemoveTarget",
+    {"/strongroom.v1.Backup/RemoveTarget",
      &strongroom__v1__backup_remove_target_request__descriptor, api_backup_remove_target,
      ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Erase", &strongroom__v1__erase_request__descriptor, api_erase,
@@ -154,7 +155,7 @@ static const struct api_method methods[] = {
      api_erasure_confirm, ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
      api_erasure_status, ADMIN_ONLY},
-    {"/strongroom.v1.Cluster/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
+    {"/strongroom.v1.Auth/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
      api_user_unlock, ADMIN_ONLY},
     {"/grpc.health.v1.Health/Check", &grpc__health__v1__health_check_request__descriptor,
      api_health, ON_ANY | OPEN},

@@ -120,7 +120,7 @@ class Starting(grpc.GenericRpcHandler):
         self.calls = 0
 
     def service(self, details):
-        if details.method.endswith("/BackupStatus"):
+        if details.method.endswith(".Backup/Status"):
             return grpc.unary_unary_rpc_method_handler(
                 lambda _, context: context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out"))
         if details.method != "/strongroom.v1.Cluster/MemberAdd":

@@ -347,7 +347,7 @@ static void guessing_locks_a_user_out(void **state)
     succeeds(put_as(world, token, "a"));
     Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
     request.name = text("anna");
-    const char *path = "/strongroom.v1.Cluster/UserUnlock";
+    const char *path = "/strongroom.v1.Auth/UserUnlock";
     expect_error(call_as(world, token, path, &request.base), SR_API_PERMISSION_DENIED);
     const char *root = token_of(log_in(world, "root", "root"));
     succeeds(call_as(world, root, path, &request.base));
