@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * malloc with two ways to fail, and an arena: a list of blocks that are filled from their
- * beginning. A piece that does not fit into the newest block gets a new one.
+ * Implements the malloc wrappers and the arena. An arena is a list of blocks; an allocation that
+ * does not fit in the newest block starts a new one.
  */
 #include "base/alloc.h"
 
@@ -12,8 +12,8 @@
 #include "base/check.h"
 #include "base/log.h"
 
-/* Up to this size glibc's malloc takes from a cache of the thread, without a lock. Its calloc does
- * not. The first block of an arena is that small, too. */
+/* Up to this size, glibc's malloc (but not its calloc) uses a lock-free per-thread cache. An
+ * arena's first block also stays within it. */
 #define CACHED_BYTES_MAX  ((size_t)1024)
 #define ARENA_BLOCK_BYTES ((size_t)8192)
 #define ARENA_ALIGN       ((size_t)16)
@@ -48,7 +48,7 @@ void *sr_zalloc(size_t size)
         return check_allocated(calloc(1, size), size);
     }
     void *memory = sr_alloc(size);
-    explicit_bzero(memory, size); /* of memset, the compiler would make calloc again */
+    explicit_bzero(memory, size); /* the compiler would turn memset back into calloc */
     return memory;
 }
 

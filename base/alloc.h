@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The one way to allocate. Two kinds, told apart by who chose the size:
+ * Allocates memory. There are two families of functions:
  *
- *   sr_alloc and its kin: sizes that the program chose, or that a limit of proto/limits.h bounds
- *   tightly. They never return NULL: a node that cannot get a few kilobytes stops at once, with a
- *   line that says so, rather than run on half-built state (P7). libraft is given these too,
- *   because it frees twice on its own out-of-memory paths.
+ * - sr_alloc and its variants are for sizes that the code chooses or that proto/limits.h bounds
+ *   tightly. They never return NULL: on failure the process logs a fatal error and aborts instead
+ *   of running with partial state (P7). libraft also uses them, because its out-of-memory paths
+ *   free memory twice.
+ * - The sr_try_* functions are for sizes that come from external input. They return NULL on
+ *   failure, and the caller responds with an error.
  *
- *   sr_try_alloc and sr_try_realloc: sizes that the outside world chose. They return NULL when
- *   memory is short, and the caller answers with an error.
- *
- * All memory is released with sr_free. All functions may be called on any thread.
+ * Release all memory with sr_free. All functions are thread-safe.
  */
 #ifndef SR_BASE_ALLOC_H
 #define SR_BASE_ALLOC_H
@@ -30,21 +29,21 @@ void *sr_try_realloc(void *memory, size_t size);
 
 void sr_free(void *memory);
 
-/* For tests: the @nth next sr_try_* call of this thread fails, once; 1 is the very next, 0 none.
- * Returns whether such a failure has happened since the last call of this function. */
+/* For tests: makes this thread's @nth next sr_try_* call fail once (1: the next call; 0: none).
+ * Returns whether an injected failure has occurred since the previous call. */
 int sr_alloc_fail_nth(unsigned nth);
 
-/* A bump allocator for what lives as long as one request: many small pieces, one release. */
+/* A bump allocator for small objects that live as long as one request and are freed together. */
 struct sr_arena {
     struct sr_arena_block *head;
-    size_t used_bytes;  /* handed out since the last reset */
+    size_t used_bytes;  /* allocated since the last reset */
     size_t limit_bytes; /* beyond this sr_arena_alloc returns NULL */
 };
 
 void sr_arena_init(struct sr_arena *arena, size_t limit_bytes);
-/* 16-byte aligned; NULL when the limit is reached or memory is short. */
+/* Returns 16-byte aligned memory, or NULL if the limit is reached or memory is exhausted. */
 void *sr_arena_alloc(struct sr_arena *arena, size_t size);
-/* Forget all pieces; keeps the first block for reuse. */
+/* Releases all allocations, but keeps one block for reuse. */
 void sr_arena_reset(struct sr_arena *arena);
 void sr_arena_close(struct sr_arena *arena);
 

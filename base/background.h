@@ -5,10 +5,9 @@
 #ifndef SR_BASE_BACKGROUND_H
 #define SR_BASE_BACKGROUND_H
 
-/* Put the calling thread behind the others of this machine, for good. It gets nice 10, and the idle
- * class of the disk's scheduler if that has classes (mq-deadline, bfq: neither lets it starve). If
- * the system refuses, nothing changes. Never call this in a thread that holds locks which others
- * wait for. */
+/* Permanently lowers the calling thread's priority to nice 10 and the idle I/O class, if the I/O
+ * scheduler has classes (neither mq-deadline nor bfq starves it). Errors are ignored. Never call
+ * this in a thread that holds locks that other threads wait for. */
 void sr_background_thread(void);
 
 #endif

@@ -20,7 +20,7 @@ void sr_base64_encode(struct sr_bytes bytes, struct sr_buf *out)
     }
 }
 
-/* The value of each digit plus one; 0: it is none. */
+/* The value of each digit plus one; 0 for other characters. */
 static const uint8_t values[256] = {
     ['A'] = 1,  ['B'] = 2,  ['C'] = 3,  ['D'] = 4,  ['E'] = 5,  ['F'] = 6,  ['G'] = 7,  ['H'] = 8,
     ['I'] = 9,  ['J'] = 10, ['K'] = 11, ['L'] = 12, ['M'] = 13, ['N'] = 14, ['O'] = 15, ['P'] = 16,
@@ -33,7 +33,7 @@ static const uint8_t values[256] = {
     ['/'] = 64, ['_'] = 64,
 };
 
-/* How many digits stand before the padding. SIZE_MAX: the padding is wrong. */
+/* Returns the number of digits before the padding, or SIZE_MAX if the padding is invalid. */
 static size_t digits_of(struct sr_bytes text)
 {
     size_t size = text.size;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Bytes as text (RFC 4648).
+ * Encodes and decodes base64 (RFC 4648).
  */
 #ifndef SR_BASE_BASE64_H
 #define SR_BASE_BASE64_H
@@ -11,8 +11,8 @@
 
 /* Append @bytes in the standard alphabet, with padding. */
 void sr_base64_encode(struct sr_bytes bytes, struct sr_buf *out);
-/* Append what @text stands for. Both alphabets are read, standard and URL-safe, with padding or
- * without it. False: it is not base64, and @out has not changed. */
+/* Decodes @text and appends the result. Accepts the standard and URL-safe alphabets, with or
+ * without padding. Returns false and leaves @out unchanged if @text is invalid. */
 bool sr_base64_decode(struct sr_bytes text, struct sr_buf *out);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Compares byte strings, grows buffers, and reads through cursors. A cursor checks each read
- * against the end of its bytes.
+ * Implements byte string comparison, growable buffers, and bounds-checked readers.
  */
 #include "base/buf.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Byte strings: a growing buffer for what we write, a bounded cursor for what we read. No other
- * code does pointer arithmetic on input. Integers are big-endian unless the name says otherwise.
+ * Provides byte strings, a growable buffer for output, and a bounds-checked reader for input. No
+ * other code does pointer arithmetic on input. Integers are big-endian unless the name indicates
+ * otherwise.
  */
 #ifndef SR_BASE_BUF_H
 #define SR_BASE_BUF_H
@@ -11,26 +12,26 @@
 #include <stdint.h>
 #include <string.h>
 
-/* Bytes that somebody else owns. */
+/* A borrowed byte string. */
 struct sr_bytes {
     const uint8_t *data;
     size_t size;
 };
 
-/* memcmp order, the shorter first when one is a prefix of the other: <0, 0, >0. */
+/* Compares like memcmp; a prefix sorts before the longer string. */
 int sr_bytes_compare(struct sr_bytes a, struct sr_bytes b);
 static inline bool sr_bytes_equal(struct sr_bytes a, struct sr_bytes b)
 {
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
-/* The characters of @text, without its 0. */
+/* Returns @text without its terminating NUL. */
 static inline struct sr_bytes sr_bytes_of(const char *text)
 {
     return (struct sr_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* A growing buffer; zero-initialised is empty and valid. Grows by doubling with sr_alloc. */
+/* A buffer that grows by doubling, using sr_alloc. The zero value is an empty buffer. */
 struct sr_buf {
     uint8_t *data;
     size_t size;
@@ -38,10 +39,10 @@ struct sr_buf {
 };
 
 void sr_buf_reserve(struct sr_buf *buf, size_t more);
-/* The same with sr_try_alloc. False: there is no memory, and nothing has changed. */
+/* Variants that use sr_try_alloc. They return false and change nothing if memory is exhausted. */
 bool sr_buf_try_reserve(struct sr_buf *buf, size_t more);
 bool sr_buf_try_append(struct sr_buf *buf, const void *data, size_t size);
-/* Grow by @size bytes and return where they start; their content is undefined. */
+/* Appends @size uninitialized bytes and returns a pointer to them. */
 static inline uint8_t *sr_buf_extend(struct sr_buf *buf, size_t size)
 {
     if (size >= buf->capacity - buf->size) {
@@ -63,7 +64,7 @@ void sr_buf_append_u8(struct sr_buf *buf, uint8_t value);
 void sr_buf_append_u16(struct sr_buf *buf, uint16_t value);
 void sr_buf_append_u32(struct sr_buf *buf, uint32_t value);
 void sr_buf_append_u64(struct sr_buf *buf, uint64_t value);
-/* Drop the first @size bytes (at most what is there). */
+/* Removes up to @size bytes from the front. */
 void sr_buf_consume(struct sr_buf *buf, size_t size);
 /* Keeps the memory. */
 static inline void sr_buf_clear(struct sr_buf *buf)
@@ -71,15 +72,15 @@ static inline void sr_buf_clear(struct sr_buf *buf)
     buf->size = 0;
 }
 
-/* Wipe and free @buf if it is empty and not small. For what may live for days after its
- * largest message, such as a stream: budgets count only content. */
+/* Wipes and frees @buf if it is empty and large. Use it for long-lived buffers, such as a stream's,
+ * because memory budgets count only content, not capacity. */
 void sr_buf_trim(struct sr_buf *buf);
 void sr_buf_close(struct sr_buf *buf); /* frees it; the buffer is empty and valid afterwards */
-/* The same for what held something secret: its memory is wiped first. */
+/* Like sr_buf_close, but wipes the memory first. Use it for secrets. */
 void sr_buf_wipe(struct sr_buf *buf);
 
-/* A bounded cursor over bytes that somebody else owns. Reading past the end sets failed, returns
- * zeros, and moves nothing, so that a decoder may read everything first and check once. */
+/* A bounds-checked cursor over borrowed bytes. A read past the end sets failed, returns zeros, and
+ * does not advance, so a decoder can read all fields and check once. */
 struct sr_reader {
     const uint8_t *data;
     size_t size;
@@ -97,7 +98,7 @@ uint8_t sr_read_u8(struct sr_reader *reader);
 uint16_t sr_read_u16(struct sr_reader *reader);
 uint32_t sr_read_u32(struct sr_reader *reader);
 uint64_t sr_read_u64(struct sr_reader *reader);
-/* @size bytes in place, or {NULL, 0} past the end. */
+/* Returns the next @size bytes without copying, or {NULL, 0} past the end. */
 static inline struct sr_bytes sr_read_bytes(struct sr_reader *reader, size_t size)
 {
     if (reader->failed || size > reader->size - reader->offset) {
@@ -144,8 +145,7 @@ static inline uint64_t sr_get_u64(const uint8_t *in)
     return __builtin_bswap64(value);
 }
 
-/* A number in groups of seven bits, the lowest first, as in protobuf. It takes 10 bytes at most.
- * Returns its end. */
+/* Writes a protobuf varint of at most 10 bytes. Returns a pointer past its last byte. */
 static inline uint8_t *sr_put_varint(uint8_t *out, uint64_t value)
 {
     for (; value >= 0x80; value >>= 7) {
@@ -154,7 +154,7 @@ static inline uint8_t *sr_put_varint(uint8_t *out, uint64_t value)
     *out++ = (uint8_t)value;
     return out;
 }
-/* Read one. The reader fails if the number does not end in time. */
+/* Reads a varint. Fails the reader if it is truncated or too long. */
 static inline uint64_t sr_read_varint(struct sr_reader *reader)
 {
     uint64_t value = 0;

@@ -26,7 +26,7 @@ static void read_limit(const char *mount, const char *group, const char *name, u
     *limit = value > 0 && value < *limit ? value : *limit;
 }
 
-/* @line is "ID:CONTROLLERS:PATH", and is overwritten. Version 2 names no controllers. */
+/* Parses @line, "ID:CONTROLLERS:PATH", in place. CONTROLLERS is empty in cgroup v2. */
 static void read_hierarchy(const char *root, char *line, uint64_t *limit)
 {
     char *rest = line;

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Assertions for what only a bug can break. They are on in every build: a node that has lost an
- * invariant must stop before it answers. What the outside world can break gets an error instead.
+ * Defines assertions for conditions that only a bug can violate. They are enabled in every build,
+ * because a node with a broken invariant must stop before it responds. Invalid external input must
+ * produce an error instead.
  */
 #ifndef SR_BASE_CHECK_H
 #define SR_BASE_CHECK_H
 
-/* Log the broken condition and abort. Never returns; callable from any thread. */
+/* Logs the failed condition and aborts. Thread-safe. */
 _Noreturn void sr_check_failed(const char *condition, const char *file, int line);
 
 #define sr_check(condition)                                                                        \

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How pauses are found: a thread notes the time every TICK_NS, in seen_ns. If the last note is
- * older than GAP_NS, no thread of this process ran. The first reader after such a pause adds all of
- * it but GAP_NS to skipped_ns, which is subtracted from every reading from then on.
+ * Implements the clocks and detects process pauses.
  *
- * Invariant: the clock never goes back. No reading during a pause is later than
- * seen_ns + GAP_NS - skipped_ns, and none after it is earlier.
+ * A thread stores the time in seen_ns every TICK_NS. If that value is older than GAP_NS, the entire
+ * process was paused. The first reader after a pause adds its length minus GAP_NS to skipped_ns,
+ * which is subtracted from all later readings.
+ *
+ * Invariant: the clock never goes backward. No reading during a pause is later than seen_ns +
+ * GAP_NS - skipped_ns, and none after it is earlier.
  */
 #include "base/clock.h"
 
@@ -21,8 +23,8 @@
 #define GAP_NS    ((uint64_t)250 * 1000 * 1000)
 #define LOGGED_NS ((uint64_t)1000 * 1000 * 1000)
 
-static _Atomic uint64_t seen_ns;    /* when this process certainly ran; 0: nobody watches */
-static _Atomic uint64_t skipped_ns; /* what does not count, of all pauses together */
+static _Atomic uint64_t seen_ns;    /* when the process last ran; 0: detection is off */
+static _Atomic uint64_t skipped_ns; /* total pause time excluded from the clock */
 static pthread_mutex_t skip_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static uint64_t read_clock_ns(clockid_t id)
@@ -32,8 +34,8 @@ static uint64_t read_clock_ns(clockid_t id)
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-/* Note that this process runs now. A thread that reads the new seen_ns also reads the new
- * skipped_ns, which is written before it. */
+/* Records that the process is running. skipped_ns is written first, so a thread that sees the new
+ * seen_ns also sees the new skipped_ns. */
 static void record_running(void)
 {
     pthread_mutex_lock(&skip_mutex);
@@ -71,7 +73,7 @@ static void *detect_pauses(void *arg)
         record_running();
         uint64_t skipped = atomic_load(&skipped_ns);
         if (skipped - known_ns >= LOGGED_NS) {
-            sr_log(SR_LOG_WARN, "node", "this node stood still", "seconds=%.1f",
+            sr_log(SR_LOG_WARN, "node", "process pause detected", "seconds=%.1f",
                    (double)(skipped - known_ns + GAP_NS) / 1e9);
         }
         known_ns = skipped;

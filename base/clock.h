@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Two kinds of time: monotonic for durations, wall for people. Code that also runs in the simulator
- * takes a struct sr_clock. All other code may call the functions.
+ * Provides monotonic time for durations and wall-clock time for timestamps. Code that also runs in
+ * the simulator takes a struct sr_clock; other code may call the functions directly.
  */
 #ifndef SR_BASE_CLOCK_H
 #define SR_BASE_CLOCK_H
@@ -11,20 +11,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Monotonic nanoseconds: for durations and timeouts. After sr_clock_watch, time in which this
- * process did not run does not count. */
+/* Returns monotonic nanoseconds, for durations and timeouts. After sr_clock_watch, it excludes time
+ * during which the process was paused. */
 uint64_t sr_clock_monotonic_ns(void);
-/* Milliseconds since 1970 UTC: for people and records, never for ordering. */
+/* Returns milliseconds since 1970 UTC. Use it for timestamps, never for ordering. */
 uint64_t sr_clock_wall_ms(void);
 
-/* Count at most 250 ms of each pause of this process from now on. A process pauses when somebody
- * stops it, or when its virtual machine is moved or snapshotted. To its timeouts that looks as if
- * everybody else had been silent. A thread watches for pauses, and logs those of more than a
- * second. Call this once, in a process that lives long. */
+/* Starts a thread that detects process pauses (SIGSTOP, VM migration or snapshot) and logs those
+ * longer than a second. Each pause then advances the monotonic clock by at most 250 ms; otherwise
+ * all peers and clients would appear to have timed out. Call it once, in a long-running process. */
 void sr_clock_watch(void);
 
-/* Wait for @cond (of CLOCK_MONOTONIC), at most until sr_clock_monotonic_ns is @until_ns. False:
- * that time had come before the call. True: look again, as after any pthread_cond_wait. */
+/* Waits on @cond, which must use CLOCK_MONOTONIC, until sr_clock_monotonic_ns reaches @until_ns.
+ * Returns false if the deadline had already passed. Otherwise recheck the predicate, as after
+ * pthread_cond_wait. */
 bool sr_clock_wait(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t until_ns);
 
 /* Sleep for @ms, or until @stop is true; it is read 20 times a second, and may be NULL. Returns
@@ -37,7 +37,7 @@ struct sr_clock {
     void *arg;
 };
 
-/* The clock of this machine. */
+/* The system clock. */
 extern const struct sr_clock sr_clock_real;
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds the text of an error within its fixed size, and names status codes. A failed sr_check ends
- * the process here.
+ * Formats error messages of bounded size, names status codes, and aborts on a failed sr_check.
  */
 #include "base/err.h"
 
@@ -30,7 +29,7 @@ const char *sr_status_text(int status)
 
 void sr_check_failed(const char *condition, const char *file, int line)
 {
-    sr_log(SR_LOG_FATAL, "check", "broken invariant", "condition=\"%s\" at=%s:%d", condition, file,
+    sr_log(SR_LOG_FATAL, "check", "assertion failed", "condition=\"%s\" at=%s:%d", condition, file,
            line);
     abort();
 }
@@ -92,7 +91,7 @@ int sr_err_prefix(struct sr_err *err, const char *format, ...)
     va_start(args, format);
     int length = vsnprintf(combined, sizeof(combined), format, args);
     va_end(args);
-    /* What does not fit is cut from the end: the outer layers say more than the innermost. */
+    /* Truncate at the end, because the outer context is more useful than the innermost. */
     size_t used = length < 0 ? 0 : (size_t)length;
     const char *const parts[] = {": ", err->text};
     for (size_t i = 0; i < 2 && used < sizeof(combined) - 1; i++) {

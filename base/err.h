@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The one way to report an error: a status code, and a bounded sentence that gains a prefix at
- * each layer it travels through ("open log: segment 12: frame 7: authentication failed").
- * Libraries return errors; only the layer that answers the request, or ends the node, logs them.
- * No secret, key name or value may be put into one.
+ * Defines errors: a status code and a bounded message to which each layer adds a prefix ("open log:
+ * segment 12: frame 7: authentication failed"). Libraries return errors; only the layer that
+ * responds to the request or stops the node logs them. An error must never contain a secret, a key
+ * name, or a value.
  */
 #ifndef SR_BASE_ERR_H
 #define SR_BASE_ERR_H
@@ -19,24 +19,24 @@ struct sr_err {
     char text[SR_ERR_TEXT_MAX];
 };
 
-/* Fill @err (may be NULL) and return @status, which must not be SR_OK. */
+/* Fills @err (may be NULL) and returns @status, which must not be SR_OK. */
 int sr_err_set(struct sr_err *err, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* As sr_err_set, with ": <strerror(errno_value)>" at the end. If sr_err_is_shortage(@errno_value),
- * SR_IO becomes SR_NO_SPACE: a full disk is not a broken one. */
+/* Like sr_err_set, but appends ": <strerror(errno_value)>". If sr_err_is_shortage(@errno_value),
+ * SR_IO becomes SR_NO_SPACE, because a full disk is not a failed disk. */
 int sr_err_errno(struct sr_err *err, int status, int errno_value, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* Whether @errno_value reports a shortage that can pass: of space, quota, descriptors, memory or
- * processes. */
+/* Returns whether @errno_value reports temporary exhaustion of space, quota, descriptors, memory,
+ * or processes. */
 bool sr_err_is_shortage(int errno_value);
 
-/* Put "<prefix>: " before the text of @err (may be NULL); returns its status, or SR_INTERNAL. */
+/* Prepends "<prefix>: " to @err (may be NULL). Returns its status, or SR_INTERNAL. */
 int sr_err_prefix(struct sr_err *err, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* The analyzer sees one file at a time. This tells it that these functions never return SR_OK. */
+/* Shows the analyzer, which sees one file at a time, that these functions never return SR_OK. */
 #ifdef __clang_analyzer__
 static inline int sr_err_not_ok(int status)
 {

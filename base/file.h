@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reading, writing and replacing whole files, and making them durable.
+ * Reads, writes, and atomically replaces files, and makes them durable.
  */
 #ifndef SR_BASE_FILE_H
 #define SR_BASE_FILE_H
@@ -10,14 +10,13 @@
 
 #include "base/err.h"
 
-/* Read @size bytes at @offset of @fd, or fewer if the file ends before. Returns the number of
- * bytes, or -errno. */
+/* Reads @size bytes at @offset of @fd, or fewer at end of file. Returns the count, or -errno. */
 int64_t sr_file_pread(int fd, void *data, size_t size, uint64_t offset);
 /* Write all of @data at @offset. Returns 0 or -errno. */
 int sr_file_pwrite(int fd, const void *data, size_t size, uint64_t offset);
-/* Sync the directory @path: the names in it are durable afterwards. SR_IO. */
+/* Syncs the directory @path, which makes its entries durable. Errors: SR_IO. */
 int sr_file_sync_dir(const char *path, struct sr_err *err);
-/* The same for the directory that holds @path. */
+/* Syncs the directory that contains @path. */
 int sr_file_sync_parent(const char *path, struct sr_err *err);
 
 /* Check that @path still names the open file or directory @fd. SR_CORRUPT: it was removed,
@@ -27,8 +26,8 @@ int sr_file_verify_open(const char *path, int fd, struct sr_err *err);
 /* Write @data to the file @path and sync it. A new file gets mode 0600, an old one is overwritten.
  * SR_IO, SR_NO_SPACE. */
 int sr_file_write(const char *path, const void *data, size_t size, struct sr_err *err);
-/* Replace the content of @path by @data. After a crash at any moment the file has the old content
- * or the new one, never a mixture. Uses the file "@path.new" on the way. SR_IO, SR_NO_SPACE. */
+/* Atomically replaces the content of @path with @data, using the temporary file "@path.new". A
+ * crash leaves either the old or the new content. Errors: SR_IO, SR_NO_SPACE. */
 int sr_file_replace(const char *path, const void *data, size_t size, struct sr_err *err);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A hash table with a chain of items in each bucket. Items keep their hash, so the table can change
- * its size without knowing their keys.
+ * Implements a hash table with separate chaining. Items store their hash, so resizing does not need
+ * their keys.
  */
 #include "base/hashmap.h"
 

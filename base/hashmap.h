@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A hash table of items that embed their link. The caller hashes and compares. Use a hash that
- * clients cannot foresee, such as sr_siphash.
+ * Provides an intrusive hash table. The caller hashes and compares keys. Use a hash that clients
+ * cannot predict, such as sr_siphash.
  */
 #ifndef SR_BASE_HASHMAP_H
 #define SR_BASE_HASHMAP_H
@@ -14,7 +14,7 @@ struct sr_hashmap_item {
     uint64_t hash;                /* set by the caller before sr_hashmap_add */
 };
 
-/* A table of zeros is empty and ready to use. */
+/* The zero value is an empty table. */
 struct sr_hashmap {
     struct sr_hashmap_item **buckets;
     size_t bucket_count; /* a power of two, or 0 */
@@ -22,8 +22,8 @@ struct sr_hashmap {
 };
 
 void sr_hashmap_add(struct sr_hashmap *map, struct sr_hashmap_item *item);
-void sr_hashmap_remove(struct sr_hashmap *map, struct sr_hashmap_item *item); /* it must be there */
-/* The first item with @hash, and the next one with the same. NULL: there is none. */
+void sr_hashmap_remove(struct sr_hashmap *map, struct sr_hashmap_item *item); /* must be present */
+/* Return the first or next item with the same hash, or NULL. */
 struct sr_hashmap_item *sr_hashmap_first(const struct sr_hashmap *map, uint64_t hash);
 struct sr_hashmap_item *sr_hashmap_next(const struct sr_hashmap_item *item);
 void sr_hashmap_close(struct sr_hashmap *map); /* must be empty */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Under load, one table is released while the next one grows. Its pages are wiped anyway, so they
- * are kept for a moment: the kernel would clear them again, and a hypervisor a third time.
+ * Maps huge pages and briefly caches released ones. Under load, one table is released while the
+ * next grows. Its pages are already wiped, so reusing them saves the kernel and the hypervisor from
+ * clearing them again.
  */
 #include "base/huge.h"
 
@@ -16,7 +17,7 @@
 #include "base/secret.h"
 
 #define SPARES_MAX 8
-#define SPARE_NS   UINT64_C(1500000000) /* tables that fill more slowly cost little */
+#define SPARE_NS   UINT64_C(1500000000) /* slower turnover gains little from reuse */
 
 struct spare {
     void *memory; /* SR_HUGE_BYTES of zeros */
@@ -32,7 +33,7 @@ static char *map(size_t size)
 {
     void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
-    /* As in sr_alloc: a node that gets no memory, though it is within its bounds, must stop. */
+    /* As in sr_alloc, an allocation failure within the node's limits is fatal. */
     sr_check(memory != MAP_FAILED);
     return memory;
 }
@@ -96,6 +97,6 @@ void *sr_huge_map(size_t size)
     if (before < SR_HUGE_BYTES) {
         (void)munmap(memory + before + size, SR_HUGE_BYTES - before);
     }
-    (void)madvise(memory + before, size, MADV_HUGEPAGE); /* small pages do as well */
+    (void)madvise(memory + before, size, MADV_HUGEPAGE); /* small pages also work */
     return memory + before;
 }

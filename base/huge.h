@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Memory for large tables that are read at random. With small pages, almost every step would miss
- * the processor's cache of addresses. Any thread.
+ * Allocates huge pages for large, randomly accessed tables, where small pages would cause a TLB
+ * miss on almost every access. Thread-safe.
  */
 #ifndef SR_BASE_HUGE_H
 #define SR_BASE_HUGE_H
@@ -10,13 +10,13 @@
 
 #define SR_HUGE_BYTES ((size_t)2 * 1024 * 1024)
 
-/* Map @size bytes of zeros: less than SR_HUGE_BYTES, or a multiple. A multiple is on huge pages, if
- * the system has them. Never NULL. Release it with sr_huge_release or munmap. */
+/* Maps @size zeroed bytes. @size must be less than SR_HUGE_BYTES or a multiple of it; a multiple
+ * uses huge pages if available. Never returns NULL. Release with sr_huge_release or munmap. */
 void *sr_huge_map(size_t size);
-/* Wipe the first @used bytes of a mapping of @size; the rest must be zeros. Up to 16 MiB are kept
- * for sr_huge_map, and the system gets the others. */
+/* Wipes the first @used bytes of a mapping of @size bytes and releases it; the rest must be zero.
+ * Up to 16 MiB are cached for sr_huge_map. */
 void sr_huge_release(void *memory, size_t size, size_t used);
-/* Give the system what has been kept in vain for a while. */
+/* Unmaps cached pages that have not been reused recently. */
 void sr_huge_trim(void);
 
 #endif

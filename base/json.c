@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Appends JSON to a buffer. Each value first writes the comma and the name that it needs, and texts
- * are escaped.
+ * Appends JSON to a buffer, adding commas and escaping strings.
  */
 #include "base/json.h"
 

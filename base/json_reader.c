@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Jansson parses. We count and wipe its memory, and keep the text out of its errors.
+ * Wraps Jansson to count and wipe its memory and to keep the input out of error messages.
  */
 #include "base/json_reader.h"
 
@@ -12,17 +12,16 @@
 #include "base/alloc.h"
 #include "base/secret.h"
 
-/* Jansson's integers end at 2^63, and ids of members do not. This real takes the place of one that
- * is larger. */
+/* Member IDs can exceed Jansson's integer limit of 2^63. This real replaces such a number. */
 #define PLACEHOLDER      1e308
 #define PLACEHOLDER_TEXT "1e308"
-/* Such a text cannot reach the bound of memory, and is read where it lies. Those with secrets are
- * small. Of larger ones, Jansson leaves a piece on the stack. */
+/* Input up to this size cannot reach the memory limit and is parsed in place. Input that contains
+ * secrets is this small; for larger input, Jansson leaves a chunk on the stack. */
 #define SMALL_BYTES_MAX ((size_t)64 * 1024)
 
 /* ---- Memory ---- */
 
-static _Thread_local size_t allocated_bytes; /* since this thread began its last text */
+static _Thread_local size_t allocated_bytes; /* during this thread's current parse */
 
 static void *allocate(size_t size)
 {
@@ -41,7 +40,7 @@ static void set_allocator(void)
     json_set_alloc_funcs(allocate, wipe_and_free);
 }
 
-/* Give Jansson the next piece. At the bound the text ends, so no allocation has to fail. */
+/* Supplies the next chunk to Jansson. Reports EOF at the memory limit, so no allocation fails. */
 static size_t read_chunk(void *out, size_t size, void *arg)
 {
     struct sr_reader *reader = arg;
@@ -53,7 +52,7 @@ static size_t read_chunk(void *out, size_t size, void *arg)
     return size;
 }
 
-/* ---- A whole text ---- */
+/* ---- Parsing ---- */
 
 static json_t *load_tree(struct sr_bytes text, json_error_t *ret_error)
 {
@@ -69,7 +68,7 @@ static json_t *load_tree(struct sr_bytes text, json_error_t *ret_error)
     return json_load_callback(read_chunk, &reader, flags, ret_error);
 }
 
-/* A number that is too large ends where @error says. Read @text again with the stand-in there. */
+/* Parses @text again with the placeholder replacing the oversized number that ends at @error. */
 static void load_with_placeholder(struct sr_bytes text, struct sr_json_tree *tree,
                                   json_error_t *error)
 {
@@ -94,23 +93,23 @@ static const char *reason_of(const json_error_t *error)
 {
     switch (json_error_code(error)) {
     case json_error_stack_overflow:
-        return "it is nested too deep";
+        return "nesting too deep";
     case json_error_invalid_utf8:
-        return "a text is not UTF-8";
+        return "invalid UTF-8 in a string";
     case json_error_premature_end_of_input:
-        return "it ends too early";
+        return "unexpected end of input";
     case json_error_duplicate_key:
-        return "a name is given twice";
+        return "duplicate key";
     case json_error_numeric_overflow:
-        return "a number is too large";
+        return "number too large";
     default:
-        return "the syntax is wrong";
+        return "syntax error";
     }
 }
 
 int sr_json_parse(struct sr_bytes text, struct sr_json_tree *ret, struct sr_err *err)
 {
-    if (text.size > 0) { /* JSON has no zero byte, but Jansson passes over some */
+    if (text.size > 0) { /* JSON cannot contain NUL bytes, but Jansson skips some */
         text.size = strnlen((const char *)text.data, text.size);
     }
     json_error_t error;
@@ -127,7 +126,7 @@ int sr_json_parse(struct sr_bytes text, struct sr_json_tree *ret, struct sr_err 
     if (allocated_bytes > SR_JSON_MEMORY_MAX) {
         return sr_err_set(err, SR_INVALID, "the JSON has too many values");
     }
-    return sr_err_set(err, SR_INVALID, "not JSON: %s, at byte %d", reason, error.position);
+    return sr_err_set(err, SR_INVALID, "invalid JSON: %s, at byte %d", reason, error.position);
 }
 
 struct sr_bytes sr_json_utf8(const json_t *text)
@@ -140,7 +139,7 @@ struct sr_bytes sr_json_large(const struct sr_json_tree *tree, const json_t *val
     return json_real_value(value) == PLACEHOLDER ? tree->large : (struct sr_bytes){0};
 }
 
-/* ---- Where a value ends ---- */
+/* ---- Finding the end of a value ---- */
 
 static bool scan_byte(struct sr_json_scan *scan, uint8_t byte)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A doubly linked list: a ring of links that are embedded in the items. The list itself is one link
- * of the ring. So adding and removing take constant time and no memory.
+ * Provides an intrusive, circular, doubly linked list whose head is also a link. Insertion and
+ * removal take constant time and do not allocate.
  */
 #ifndef SR_BASE_LIST_H
 #define SR_BASE_LIST_H
@@ -16,7 +16,7 @@ struct sr_list {
     struct sr_list *previous;
 };
 
-/* Make an empty list, or an item that is in no list. */
+/* Initializes an empty list or an unlinked item. */
 static inline void sr_list_init(struct sr_list *list)
 {
     list->next = list;
@@ -38,7 +38,7 @@ static inline void sr_list_append(struct sr_list *list, struct sr_list *item)
     list->previous = item;
 }
 
-/* Take @item out of its list, if it is in one. */
+/* Removes @item from its list, if any. */
 static inline void sr_list_remove(struct sr_list *item)
 {
     item->previous->next = item->next;
@@ -46,7 +46,7 @@ static inline void sr_list_remove(struct sr_list *item)
     sr_list_init(item);
 }
 
-/* Visit each link @at of @list. The body may remove that link, and no other. */
+/* Iterates over the links of @list. The body may remove @at, but no other link. */
 #define sr_list_each(at, list)                                                                     \
     for (struct sr_list * (at) = (list)->next, *after_##at = (at)->next; (at) != (list);           \
          (at) = after_##at, after_##at = (at)->next)

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- *   sr_log ─► line ─► queue, bounded ─► the log's thread ─► standard error
- *                └── before sr_log_start ──────────────────────┘
+ * Formats log lines and writes them to standard error.
  *
- * Standard error may be a pipe whose reader sleeps, and other processes may write to it, too. So it
- * cannot be made non-blocking: O_NONBLOCK would apply to them as well. Instead one thread waits for
- * it, and nobody waits for that thread.
+ *    sr_log ─► line ─► bounded queue ─► log thread ─► standard error
+ *                 └── before sr_log_start ────────────────┘
+ *
+ * Standard error may be a pipe with a stalled reader. It cannot be made non-blocking, because
+ * O_NONBLOCK would also affect other processes that share it. So a dedicated thread does the
+ * blocking writes, and no other thread waits for it.
  */
 #include "base/log.h"
 
@@ -48,7 +50,7 @@ static atomic_bool is_queued;   /* the thread runs: lines go through the queue *
 static atomic_size_t unwritten; /* lines in the queue or being written */
 static _Atomic uint64_t dropped;
 
-/* The variable alone does not tell: a process with another standard error may have inherited it. */
+/* The variable alone is not enough: a process with a different stderr may have inherited it. */
 static bool writes_to_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");
@@ -108,8 +110,8 @@ static void begin_line(struct sr_log_line *line, enum sr_log_level level, const 
 
 /* ---- Writing ---- */
 
-/* One write a line keeps lines whole: a pipe that is ready has room for one. False when the line is
- * lost: nobody has read for @timeout_ms (negative: no limit), or the write failed. */
+/* Writes a line with a single write so that lines do not interleave; a writable pipe has space for
+ * one. Returns false if the write failed or blocked for @timeout_ms (negative: no limit). */
 static bool write_line(enum sr_log_level level, const char *text, size_t size, int timeout_ms)
 {
     static const char priorities[][4] = {"<7>", "<6>", "<4>", "<3>", "<2>"}; /* sd-daemon(3) */
@@ -199,13 +201,13 @@ static void write_list(struct sr_msg *list)
     }
 }
 
-/* Past the queue, which may still be full. */
+/* Bypasses the queue, which may still be full. */
 static bool report_dropped(uint64_t count)
 {
     struct sr_log_line line;
     char text[24];
     (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)count);
-    begin_line(&line, SR_LOG_WARN, "log", "lines were dropped: nobody read the log");
+    begin_line(&line, SR_LOG_WARN, "log", "log lines dropped because the log reader was too slow");
     sr_log_line_put(&line, "count", text, false);
     sr_log_line_end(&line);
     return write_line(SR_LOG_WARN, line.text, line.used, -1);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The one way to log: one line a fact, logfmt or JSON, to standard error. No secret, no value, no
- * key name ever goes in. Any thread may log, and lines never mix.
+ * Logs one event per line to standard error, as logfmt or JSON. Never log a secret, a value, or a
+ * key name. Thread-safe; lines never interleave.
  *
- * No thread waits for a slow reader of the log: after sr_log_start a thread of its own writes the
- * lines. If its queue is full, lines are dropped and counted. A later line tells how many.
+ * After sr_log_start, a dedicated thread writes the lines, so a slow log reader blocks no caller.
+ * If the queue is full, lines are dropped, and a later line reports how many.
  */
 #ifndef SR_BASE_LOG_H
 #define SR_BASE_LOG_H
@@ -18,28 +18,27 @@ enum sr_log_format { SR_LOG_LOGFMT, SR_LOG_JSON };
 
 /* Call once, before there are threads. @node (may be NULL) names this node in every line. */
 void sr_log_init(enum sr_log_level level, enum sr_log_format format, const char *node);
-/* Change these two. Any thread. */
+/* Changes the log level and format. Thread-safe. */
 void sr_log_set(enum sr_log_level level, enum sr_log_format format);
-/* Start the thread that writes. Call it once, after sr_log_init, in a process that serves. */
+/* Starts the log thread. Call it once, after sr_log_init, in a server process. */
 void sr_log_start(void);
-/* Wait until the queue is written, for a second at most. Call it before the process ends. */
+/* Waits up to a second for the queue to drain. Call it before the process exits. */
 void sr_log_flush(void);
 
 bool sr_log_enabled(enum sr_log_level level);
 
-/* sr_log(SR_LOG_WARN, "peer", "link lost", "member=%s reason=\"%s\"", name, reason);
- * @component is the module, @message a fixed phrase, @fields (may be "") a printf format of
- * key=value pairs with spaces between them. Arguments are escaped, so that none can end its value
- * or begin another. When this returns, a line of SR_LOG_FATAL is written, unless nobody reads the
- * log. */
+/* Logs one line, for example:
+ *    sr_log(SR_LOG_WARN, "peer", "link lost", "member=%s reason=\"%s\"", name, reason);
+ * @component is the module, @message is a fixed phrase, and @fields (may be "") is a printf format
+ * of space-separated key=value pairs. Arguments are escaped, so they cannot inject fields. An
+ * SR_LOG_FATAL line is written before the call returns, unless the log reader is stalled. */
 void sr_log(enum sr_log_level level, const char *component, const char *message, const char *fields,
             ...) __attribute__((format(printf, 4, 5)));
 
-/* Write the line @text at once, past the queue. Signal handlers may call it. It waits for a second
- * at most if nobody reads the log. */
+/* Writes @text immediately, bypassing the queue. Async-signal-safe. Blocks for up to a second. */
 void sr_log_emergency(const char *text, size_t size);
 
-/* How many lines were dropped so far. Any thread. */
+/* Returns the number of dropped lines. Thread-safe. */
 uint64_t sr_log_dropped(void);
 
 #endif

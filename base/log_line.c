@@ -32,7 +32,7 @@ static void put_raw(struct sr_log_line *line, const char *data, size_t size)
     line->used += size;
 }
 
-/* Both formats escape alike. Control characters become blanks, since terminals obey them. */
+/* Escapes the same way for both formats. Control characters become spaces, to protect terminals. */
 static void put_escaped(struct sr_log_line *line, const char *text)
 {
     while (*text != '\0') {
@@ -113,11 +113,11 @@ static void skip_argument(const char *spec, size_t size, va_list *args)
     }
 }
 
-/* The compiler has checked the whole format where sr_log is called. This is a piece of it. */
+/* The compiler checked the complete format at the sr_log call; this is a fragment of it. */
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral"
 
-/* Do the conversion at @at and append the result. Returns where the format goes on. */
+/* Performs the conversion at @at and appends the result. Returns the rest of the format. */
 static const char *convert(struct text *value, const char *at, va_list *args)
 {
     char spec[SPEC_BYTES];

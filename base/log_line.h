@@ -12,7 +12,7 @@
 
 #include "base/log.h"
 
-/* Less than PIPE_BUF: the kernel writes that much to a pipe in one piece, or not at all. */
+/* Below PIPE_BUF, so that writing a line to a pipe is atomic. */
 #define SR_LOG_LINE_BYTES_MAX 2048
 
 struct sr_log_line {

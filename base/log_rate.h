@@ -10,14 +10,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Zero-initialised is valid. */
+/* Limits log lines that external input can trigger to one per second. The zero value is valid. */
 struct sr_log_rate {
     atomic_uint_fast64_t not_before_ns;
     atomic_uint suppressed;
 };
 
-/* Whether a line may be logged now. If so, @ret_suppressed is how many were left out since the last
- * one. Any thread. */
+/* Returns whether a line may be logged now. If so, sets @ret_suppressed to the number suppressed
+ * since the last one. Thread-safe. */
 bool sr_log_rate_allows(struct sr_log_rate *rate, unsigned *ret_suppressed);
 
 #endif

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A list that producers extend at its head with one atomic exchange, without a lock. The consumer
- * takes all of it at once and turns it round:
+ * Implements the mailbox as a lock-free stack. Producers push with one atomic exchange; the
+ * consumer takes the entire list and reverses it:
  *
- *   post ─► head ─► newest ─► ... ─► oldest        take ─► oldest ─► ... ─► newest
+ *    post ─► head ─► newest ─► ... ─► oldest        take ─► oldest ─► ... ─► newest
  */
 #include "base/mailbox.h"
 
@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-/* Consumers that one turn can keep waiting. Further ones are woken at once. */
+/* Wakeups that one iteration can defer. Further consumers are woken immediately. */
 #define DEFERRED_BOXES_MAX 16
 
 enum { WAITER_RUNNING, WAITER_SLEEPING, WAITER_SIGNALLED };
@@ -25,7 +25,7 @@ static _Thread_local struct {
     struct sr_mailbox *boxes[DEFERRED_BOXES_MAX];
 } deferred;
 
-/* A futex, since the waiter of a condition would wake up only to wait for its mutex. */
+/* Uses a futex, because a waiter on a condition variable would wake only to block on its mutex. */
 static void wake_waiter(void *arg)
 {
     struct sr_mailbox *box = arg;
@@ -111,7 +111,7 @@ static void wake_if_enough(struct sr_mailbox *box)
 void sr_mailbox_set_wake_threshold(struct sr_mailbox *box, size_t count)
 {
     if (atomic_exchange(&box->wake_threshold, count) > count) {
-        wake_if_enough(box); /* a turn may have ended since the last take */
+        wake_if_enough(box); /* a producer may have flushed since the last take */
     }
 }
 
@@ -158,7 +158,7 @@ void sr_mailbox_post_list(struct sr_mailbox *box, struct sr_msg *oldest)
 struct sr_msg *sr_mailbox_take(struct sr_mailbox *box)
 {
     size_t count = 0;
-    atomic_store(&box->is_woken, false); /* first: mail that comes too late wakes again */
+    atomic_store(&box->is_woken, false); /* first, so that a later message wakes again */
     struct sr_msg *oldest = reverse(atomic_exchange(&box->head, NULL), &count);
     atomic_fetch_sub_explicit(&box->count, count, memory_order_relaxed);
     return oldest;
@@ -166,10 +166,11 @@ struct sr_msg *sr_mailbox_take(struct sr_mailbox *box)
 
 void sr_mailbox_wait(struct sr_mailbox *box, int64_t timeout_ms)
 {
-    sr_check(box->wake == wake_waiter); /* otherwise nobody would signal */
+    sr_check(box->wake == wake_waiter); /* otherwise nothing would signal */
     uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t until_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * 1000000u;
-    /* A late producer may have woken us for mail that we had already. That wake is used up. */
+    /* A late producer may have signaled for a message that was already taken. Discard that
+     * wakeup. */
     atomic_store(&box->is_woken, false);
     while (atomic_exchange(&box->waiter, WAITER_SLEEPING) != WAITER_SIGNALLED &&
            atomic_load(&box->head) == NULL && now_ns < until_ns) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counters, gauges and histograms. A module embeds them as plain structs, and any thread may update
- * them: they are relaxed atomics. node/admin gives them names and prints them.
+ * Defines counters, gauges, and histograms. Modules embed them as plain structs, and any thread may
+ * update them with relaxed atomics. node/admin names and exports them.
  */
 #ifndef SR_BASE_METRICS_H
 #define SR_BASE_METRICS_H
@@ -18,8 +18,8 @@ struct sr_gauge {
     atomic_int_fast64_t value;
 };
 
-/* Durations, in buckets from 16 us to 8.4 s. Bucket i counts what took at most 2^i * 16 us, and
- * more than the bound of the bucket before. The last bucket has no bound. */
+/* A histogram of durations from 16 us to 8.4 s. Bucket i counts durations up to 2^i * 16 us that
+ * exceed the previous bound. The last bucket is unbounded. */
 #define SR_HISTOGRAM_BUCKETS 21
 struct sr_histogram {
     atomic_uint_fast64_t buckets[SR_HISTOGRAM_BUCKETS];

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counts the bytes that time has earned and that senders have taken. A sender that is ahead of the
- * rate waits.
+ * Implements the token bucket. Tokens may go negative; the caller then waits for the deficit.
  */
 #include "base/rate_limit.h"
 
@@ -29,7 +28,7 @@ void sr_rate_set(struct sr_rate *rate, uint64_t bytes_per_second)
     pthread_mutex_unlock(&rate->mutex);
 }
 
-/* Cut where no sum with it can overflow. */
+/* Returns the bytes allowed in @duration_ns, capped so that sums cannot overflow. */
 static int64_t bytes_in(const struct sr_rate *rate, uint64_t duration_ns)
 {
     double bytes = (double)rate->bytes_per_second * ((double)duration_ns / (double)SECOND_NS);
@@ -61,6 +60,6 @@ uint64_t sr_rate_take(struct sr_rate *rate, size_t bytes, uint64_t now_ns)
 
 bool sr_rate_wait(struct sr_rate *rate, size_t bytes, const atomic_bool *stop)
 {
-    /* Less than a millisecond is not slept: it is still owed, and a later call sleeps for it. */
+    /* A delay below a millisecond stays in the deficit, and a later call sleeps for it. */
     return sr_clock_sleep(sr_rate_take(rate, bytes, sr_clock_monotonic_ns()) / 1000000, stop);
 }

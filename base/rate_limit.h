@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A token bucket: it limits how many bytes a second all of its users send together. So they leave
- * the rest of a disk or a network to others.
+ * Provides a token bucket that limits the combined bytes per second of its users, to leave disk or
+ * network bandwidth for other work.
  */
 #ifndef SR_BASE_RATE_LIMIT_H
 #define SR_BASE_RATE_LIMIT_H
@@ -22,11 +22,11 @@ struct sr_rate {
 void sr_rate_init(struct sr_rate *rate, uint64_t bytes_per_second, uint64_t now_ns);
 void sr_rate_close(struct sr_rate *rate);
 void sr_rate_set(struct sr_rate *rate, uint64_t bytes_per_second); /* any thread */
-/* Take @bytes. Returns how many nanoseconds to wait before they may be sent. However long nobody
- * sends, no more than the tokens of a tenth of a second are saved. Any thread. */
+/* Consumes @bytes tokens and returns the nanoseconds to wait before sending. At most 100 ms worth
+ * of tokens accumulate while idle. Thread-safe. */
 uint64_t sr_rate_take(struct sr_rate *rate, size_t bytes, uint64_t now_ns);
 
-/* Take @bytes and sleep until they may be sent, or until @stop is true. False: @stop is true. */
+/* Consumes @bytes tokens and sleeps until they may be sent. Returns false if @stop becomes true. */
 bool sr_rate_wait(struct sr_rate *rate, size_t bytes, const atomic_bool *stop);
 
 #endif

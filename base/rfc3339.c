@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Times as text. The parser accepts only complete dates with a zone, and checks each field,
- * because a restore to the wrong hour would go unnoticed.
+ * Formats and parses RFC 3339 times. The parser requires a complete date with a zone and validates
+ * each field, because a restore to the wrong hour would go unnoticed.
  */
 #include "base/rfc3339.h"
 
@@ -29,7 +29,7 @@ const char *sr_rfc3339_text(uint64_t ms, char out[SR_RFC3339_CHARS])
     return out;
 }
 
-/* Read exactly @count digits and move @text behind them. -1: there are fewer. */
+/* Reads exactly @count digits and advances @text. Returns -1 if there are fewer. */
 static int digits(const char **text, int count)
 {
     int value = 0;
@@ -125,7 +125,7 @@ bool sr_rfc3339_parse(const char *text, uint64_t *ret_ms)
     }
     struct tm same = when;
     time_t seconds = timegm(&same);
-    /* timegm turns a day that does not exist into another one. */
+    /* timegm normalizes a nonexistent date to a different one. */
     if (same.tm_mday != when.tm_mday || same.tm_mon != when.tm_mon || seconds < offset) {
         return false;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each secret has whole pages of its own, since the kernel locks memory and leaves it out of dumps
- * by the page. If it cannot be locked, that is logged and the node goes on.
+ * Allocates separate pages for each secret, because mlock and MADV_DONTDUMP work per page. A
+ * failure to lock is logged but not fatal.
  */
 #include "base/secret.h"
 
@@ -31,8 +31,8 @@ void *sr_secret_alloc(size_t size)
     }
     if (mlock(memory, mapped) != 0) {
         /* RLIMIT_MEMLOCK may be 0 in a container; the page is still never dumped. */
-        sr_log(SR_LOG_WARN, "secret", "cannot lock key memory, it may reach swap", "bytes=%zu",
-               mapped);
+        sr_log(SR_LOG_WARN, "secret", "failed to lock key memory; it may be swapped to disk",
+               "bytes=%zu", mapped);
     }
     sr_check(madvise(memory, mapped, MADV_DONTDUMP) == 0);
     return memory;
@@ -50,7 +50,7 @@ void sr_secret_free(void *memory, size_t size)
 
 void sr_secret_wipe(void *memory, size_t size)
 {
-    if (size > 0) { /* or there may be no memory at all */
+    if (size > 0) { /* otherwise @memory may be NULL */
         explicit_bzero(memory, size);
     }
 }

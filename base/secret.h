@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Memory for keys: locked out of swap, kept out of core dumps, wiped before it is given back.
+ * Provides memory for keys that is locked against swapping, excluded from core dumps, and wiped
+ * when freed.
  */
 #ifndef SR_BASE_SECRET_H
 #define SR_BASE_SECRET_H
@@ -9,20 +10,18 @@
 #include <stddef.h>
 #include <sys/stat.h>
 
-/* @size bytes of zeroed, locked, undumped memory on pages of its own. Never NULL: a node that
- * cannot protect its keys stops. */
+/* Allocates @size zeroed, protected bytes on dedicated pages. Aborts instead of returning NULL. */
 void *sr_secret_alloc(size_t size) __attribute__((returns_nonnull));
-/* Wipe and release; @size as allocated. NULL is fine. */
+/* Wipes and frees @memory (may be NULL). @size must match the allocation. */
 void sr_secret_free(void *memory, size_t size);
-/* Wipe @size bytes on the stack or heap. The compiler cannot leave this out. */
+/* Wipes @size bytes in a way that the compiler cannot optimize away. */
 void sr_secret_wipe(void *memory, size_t size);
-/* No core dumps of this process from now on, and its own user cannot trace it. Call it first in
- * main. */
+/* Disables core dumps and ptrace by the same user. Call it first in main. */
 void sr_secret_protect_process(void);
 
-/* Whether a file with @status is too open for a secret. Its owner may read it. If that is root, its
- * group may read it, too: Kubernetes mounts secrets like that (mode 0440), and distributions hand
- * keys to services like that. Anything else that others may do with it is a mistake. */
+/* Returns whether a file's permissions are too open for a secret. Only the owner may have access,
+ * except that the group may read a file owned by root: Kubernetes mounts secrets that way (mode
+ * 0440), and distributions give keys to services that way. */
 bool sr_secret_file_is_exposed(const struct stat *status);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The command has a process group of its own, and a pipe carries its output.
+ * Runs the command in its own process group and reads its output from a pipe.
  */
 #include "base/shell.h"
 
@@ -56,24 +56,24 @@ static int spawn(const char *command, int output, pid_t *ret, struct sr_err *err
 }
 
 /* SR_OK: keep waiting for the command. */
-static int check_deadline(uint64_t deadline_ns, const atomic_bool *cancelled, struct sr_err *err)
+static int check_deadline(uint64_t deadline_ns, const atomic_bool *canceled, struct sr_err *err)
 {
-    if (cancelled != NULL && atomic_load(cancelled)) {
-        return sr_err_set(err, SR_CLOSED, "the node stops");
+    if (canceled != NULL && atomic_load(canceled)) {
+        return sr_err_set(err, SR_CLOSED, "the node is shutting down");
     }
     if (sr_clock_monotonic_ns() > deadline_ns) {
-        return sr_err_set(err, SR_TIMEOUT, "the command took more than %d s", SR_SHELL_TIMEOUT_S);
+        return sr_err_set(err, SR_TIMEOUT, "the command timed out after %d s", SR_SHELL_TIMEOUT_S);
     }
     return SR_OK;
 }
 
-static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelled, char *text,
+static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *canceled, char *text,
                        size_t capacity, size_t *ret_size, struct sr_err *err)
 {
     size_t size = 0;
     for (;;) {
         struct pollfd wait = {.fd = fd, .events = POLLIN};
-        int status = check_deadline(deadline_ns, cancelled, err);
+        int status = check_deadline(deadline_ns, canceled, err);
         if (status != SR_OK) {
             return status;
         }
@@ -90,21 +90,20 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
         }
         size += (size_t)got;
         if (size == capacity) {
-            return sr_err_set(err, SR_LIMIT, "the command prints too much");
+            return sr_err_set(err, SR_LIMIT, "the command's output is too large");
         }
     }
 }
 
-/* Wait until the command has ended. Kill it if reading has failed (@status), or if it takes too
- * long. */
-static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool *cancelled,
+/* Waits for the command to exit. Kills it if reading failed (@status) or the deadline passes. */
+static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool *canceled,
                 struct sr_err *err)
 {
     int wait_status = 0;
     pid_t reaped = 0;
     while (status == SR_OK && (reaped = waitpid(child, &wait_status, WNOHANG)) == 0) {
         poll(NULL, 0, POLL_INTERVAL_MS / 10);
-        status = check_deadline(deadline_ns, cancelled, err);
+        status = check_deadline(deadline_ns, canceled, err);
     }
     if (status != SR_OK) {
         kill(-child, SIGKILL);
@@ -116,7 +115,8 @@ static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool
         return sr_err_errno(err, SR_REJECTED, errno, "command");
     }
     if (WIFSIGNALED(wait_status)) {
-        return sr_err_set(err, SR_REJECTED, "the command died of signal %d", WTERMSIG(wait_status));
+        return sr_err_set(err, SR_REJECTED, "the command was killed by signal %d",
+                          WTERMSIG(wait_status));
     }
     if (WEXITSTATUS(wait_status) != 0) {
         return sr_err_set(err, SR_REJECTED, "the command failed with exit code %d",
@@ -125,7 +125,7 @@ static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool
     return SR_OK;
 }
 
-int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, size_t capacity,
+int sr_shell_run(const char *command, const atomic_bool *canceled, char *text, size_t capacity,
                  size_t *ret_size, struct sr_err *err)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + TIMEOUT_NS;
@@ -138,8 +138,8 @@ int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, 
     int status = spawn(command, ends[1], &child, err);
     close(ends[1]);
     if (status == SR_OK) {
-        status = read_output(ends[0], deadline_ns, cancelled, text, capacity, ret_size, err);
-        status = reap(child, status, deadline_ns, cancelled, err);
+        status = read_output(ends[0], deadline_ns, canceled, text, capacity, ret_size, err);
+        status = reap(child, status, deadline_ns, canceled, err);
     }
     close(ends[0]);
     return status;

@@ -12,11 +12,11 @@
 
 #define SR_SHELL_TIMEOUT_S 30
 
-/* Run @command with /bin/sh and put what it prints into @text, less than @capacity bytes. Its
- * standard error is thrown away, because it may show secrets. Blocks. The command is killed after
- * 30 s (SR_TIMEOUT), or when @cancelled, which may be NULL, becomes true (SR_CLOSED). SR_REJECTED:
- * it failed. SR_LIMIT, SR_AGAIN. */
-int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, size_t capacity,
+/* Runs @command with /bin/sh and stores its output, which must be less than @capacity bytes, in
+ * @text. Discards standard error, which may contain secrets. Blocks. Kills the command after 30 s
+ * (SR_TIMEOUT) or when @canceled (may be NULL) becomes true (SR_CLOSED). Other errors: SR_REJECTED
+ * if the command failed, SR_LIMIT, SR_AGAIN. */
+int sr_shell_run(const char *command, const atomic_bool *canceled, char *text, size_t capacity,
                  size_t *ret_size, struct sr_err *err);
 
 #endif

@@ -5,8 +5,8 @@
 #ifndef SR_BASE_SHRED_H
 #define SR_BASE_SHRED_H
 
-/* Fill the file @fd with zeros, and sync it. Not every disk overwrites in place, so nothing may
- * rely on this, and errors are ignored. */
+/* Overwrites the file @fd, which held keys, with zeros and syncs it. Best effort: not every disk
+ * overwrites in place, and errors are ignored. */
 void sr_shred(int fd);
 
 #endif

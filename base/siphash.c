@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * SipHash-2-4, written after its paper. The input is mixed into four 64-bit words, eight bytes at a
- * time; four more rounds at the end make the hash.
+ * Implements SipHash-2-4 as specified in its paper.
  */
 #include "base/siphash.h"
 

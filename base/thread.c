@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A thread inherits its signal mask, so its creator blocks all signals for a moment.
+ * Starts threads and sets their priority. A thread inherits its signal mask, so the creator briefly
+ * blocks all signals.
  */
 #include "base/thread.h"
 

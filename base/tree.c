@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A data directory is copied file by file: its keyring, and the files in log/ and state/. LMDB's
- * lock.mdb stays behind, since it belongs to the processes that use the original.
+ * Copies and removes directory trees. A copy of a data directory contains the keyring, log/, and
+ * state/. LMDB's lock.mdb is skipped, because it belongs to the processes using the original.
  */
 #include "base/tree.h"
 
@@ -21,7 +21,7 @@
 #include "base/file.h"
 
 #define CHUNK_BYTES ((size_t)1024 * 1024)
-/* A slow removal frees this much, pauses, and goes on: a gigabyte takes five seconds. */
+/* Throttled removal frees this much between pauses: a gigabyte takes five seconds. */
 #define STEP_BYTES    ((off_t)2 * 1024 * 1024)
 #define STEP_PAUSE_NS (10 * 1000 * 1000L)
 
@@ -29,7 +29,7 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
 {
     int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
     if (size < 0 || size >= PATH_MAX) {
-        return sr_err_set(err, SR_INVALID, "%s: too long a path", dir);
+        return sr_err_set(err, SR_INVALID, "%s: path too long", dir);
     }
     return SR_OK;
 }
@@ -49,7 +49,7 @@ static int copy_bytes(int in, int out, struct sr_err *err)
     return failed == 0 ? SR_OK : sr_err_errno(err, SR_IO, -failed, "copy");
 }
 
-/* Copy the open file @in to the new file @to. @changed_ms grows to when @in was last written. */
+/* Copies the open file @in to the new file @to. Raises @changed_ms to the mtime of @in. */
 static int copy_open_file(int in, const char *to, uint64_t *changed_ms, struct sr_err *err)
 {
     struct stat st;
@@ -89,14 +89,14 @@ static int copy_file(const char *from, const char *to, const char *name, uint64_
     return status;
 }
 
-/* Copy all files in @dir, whose path is @from. It has no directories. */
+/* Copies all files in @dir, whose path is @from. It must have no subdirectories. */
 static int copy_files(DIR *dir, const char *from, const char *to, uint64_t *changed_ms,
                       struct sr_err *err)
 {
     for (;;) {
         errno = 0;
         const struct dirent *entry = readdir(dir);
-        if (entry == NULL) { /* at an error, too: then files would be missing without a word */
+        if (entry == NULL) { /* also on error, which must not silently skip files */
             return errno == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read %s", from);
         }
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
@@ -154,7 +154,7 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
     return remove(path);
 }
 
-/* Make the file shorter, step by step. If that fails, its removal does the rest. */
+/* Truncates the file in steps. If that fails, unlinking frees the rest. */
 static void truncate_slowly(const char *path, off_t size, const atomic_bool *stop)
 {
     const struct timespec pause = {.tv_nsec = STEP_PAUSE_NS};

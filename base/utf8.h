@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which bytes are a character of UTF-8 (RFC 3629, without its finer rules).
+ * Recognizes UTF-8 sequences (RFC 3629), checking only lead and continuation bytes.
  */
 #ifndef SR_BASE_UTF8_H
 #define SR_BASE_UTF8_H
 
 #include <stddef.h>
 
-/* How many bytes the character at @text has; 0 when it is not UTF-8. @text ends with a zero. */
+/* Returns the size of the character at the NUL-terminated @text, or 0 if it is not UTF-8. */
 static inline size_t sr_utf8_size(const char *text)
 {
     const unsigned char *at = (const unsigned char *)text;
@@ -17,7 +17,7 @@ static inline size_t sr_utf8_size(const char *text)
                   : at[0] >= 0xf0 && at[0] < 0xf5 ? 4
                                                   : 0;
     for (size_t i = 1; i < size; i++) {
-        if ((at[i] & 0xc0) != 0x80) { /* true of the zero at the end, too */
+        if ((at[i] & 0xc0) != 0x80) { /* also catches the terminating NUL */
             return 0;
         }
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Asks the kernel to write a growing file range by range. That limits its dirty pages, but does not
- * replace the sync at the end.
+ * Starts writeback of a growing file range by range. This limits dirty pages, but does not replace
+ * the final sync.
  */
 #include "base/write_behind.h"
 
@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 
-/* So much may be in the page cache before it is sent to the disk. */
+/* Dirty bytes allowed before writeback starts. */
 #define UNWRITTEN_BYTES ((off_t)1024 * 1024)
 
 #define SYNC_AND_WAIT                                                                              \
@@ -32,8 +32,8 @@ static int sync_range(int fd, off_t from, off_t to, unsigned flags)
     return -errno;
 }
 
-/* Start the newest piece and wait for the one before: one is always on its way while the caller
- * makes the next. */
+/* Submits the newest range and waits for the previous one, so one range is always in flight while
+ * the caller produces the next. */
 int sr_write_behind_to(struct sr_write_behind *behind, uint64_t offset)
 {
     sr_check(behind->on_disk <= behind->submitted);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Every error that a client can get: a gRPC code and a text. Where etcd has the error, both are
- * exactly its own, since clients compare them.
+ * Lists every error that a client can receive, as a gRPC code and a message. Errors that exist in
+ * etcd match it exactly, because clients compare them.
  */
 #ifndef SR_PROTO_API_ERROR_H
 #define SR_PROTO_API_ERROR_H
@@ -194,7 +194,7 @@ enum sr_api_error {
 
 enum sr_grpc_code sr_api_error_code(enum sr_api_error error);
 const char *sr_api_error_text(enum sr_api_error error);
-/* The error that has @text, or SR_API_NONE. */
+/* Returns the error whose message is @text, or SR_API_NONE. */
 enum sr_api_error sr_api_error_of_text(const char *text);
 
 #endif

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A bulk import with progress: many asynchronous calls, on the program's own event loop.
+ * Imports records in bulk, using asynchronous calls on the application's own event loop.
  *
- *     bulk-import FILE
+ *      bulk-import FILE
  *
- * Each line of FILE is a key, a tab and a value. Calls that are under way together take effect in
- * any order, so no key should be there twice. The import stops at the first failure, and may be run
- * again. There is one thread, so nothing needs a lock.
+ * Each line of FILE is a key, a tab, and a value. Concurrent calls take effect in any order, so
+ * keys should be unique. The import stops at the first failure and is safe to rerun. It is
+ * single-threaded and needs no locks.
  */
 #include <poll.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 #include <strongroom.h>
 #include <unistd.h>
 
-#define IN_FLIGHT_MAX  256 /* enough to keep a cluster busy; it bounds our memory */
+#define IN_FLIGHT_MAX  256 /* keeps a cluster busy while bounding memory */
 #define PROGRESS_EVERY 1000
 
 struct import {
@@ -25,7 +25,7 @@ struct import {
     bool has_failed;
 };
 
-/* What a completion has to know of its call. */
+/* The context of one call's completion callback. */
 struct put {
     struct import *import;
     size_t line;
@@ -52,17 +52,17 @@ static void on_put(void *arg, const struct strongroom_result *result)
     free(put);
 }
 
-/* The library copies key and value, so the caller may use @text again at once. */
+/* The library copies the key and value, so the caller may reuse @text immediately. */
 static void start_put(struct import *import, size_t line, const char *text, size_t size)
 {
     const char *tab = memchr(text, '\t', size);
     if (tab == NULL) {
-        fail(import, line, "it has no tab", "put one between key and value");
+        fail(import, line, "missing tab", "separate the key and value with a tab");
         return;
     }
     struct put *put = malloc(sizeof(*put));
     if (put == NULL) {
-        fail(import, line, "no memory", "run it again");
+        fail(import, line, "out of memory", "run it again");
         return;
     }
     *put = (struct put){import, line};
@@ -72,12 +72,12 @@ static void start_put(struct import *import, size_t line, const char *text, size
     const struct strongroom_result *rejection;
     import->in_flight++;
     if (strongroom_put(import->client, key, value, &options, &rejection) != STRONGROOM_OK) {
-        on_put(put, rejection); /* the call has not begun, so the library will not do this */
+        on_put(put, rejection); /* the call did not start, so the library will not call back */
         strongroom_result_free(rejection);
     }
 }
 
-/* The event loop. A server would add the descriptor to the loop that it has. */
+/* Runs the event loop. A server would add the descriptor to its existing loop. */
 static void run_until(struct import *import, size_t in_flight)
 {
     struct pollfd library = {.fd = strongroom_fd(import->client), .events = POLLIN};
@@ -98,7 +98,7 @@ static void import_file(struct import *import, FILE *file)
         run_until(import, IN_FLIGHT_MAX - 1);
     }
     if (!feof(file)) {
-        fail(import, line, "it cannot be read", "check the file");
+        fail(import, line, "read failed", "check the file");
     }
     free(text);
     run_until(import, 0);

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A leader election: of several servers, one sends the reminders for visits.
+ * Elects one of several servers to send visit reminders.
  *
- *     election NAME
+ *      election NAME
  *
- * Start it a few times. End the leader with Ctrl-C, and the next one leads at once. Pause it with
- * Ctrl-Z, and the next one leads when the lease has expired. When the old leader wakes, it still
- * believes that it leads. The fence keeps it from writing.
+ * Start several instances. Stop the leader with Ctrl-C, and the next one takes over immediately.
+ * Suspend it with Ctrl-Z, and the next one takes over when the lease expires. The resumed old
+ * leader has not yet noticed the loss, but fencing prevents its writes.
  */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <strongroom.h>
 
-#define TTL_SECONDS 3 /* for so long nobody leads after a crash */
+#define TTL_SECONDS 3 /* how long there is no leader after a crash */
 
-/* Tell of a failure, and free @result. */
+/* Prints the error, if any, and frees @result. */
 static void finish(const struct strongroom_result *result)
 {
     if (result->code != STRONGROOM_OK) {
@@ -24,7 +24,7 @@ static void finish(const struct strongroom_result *result)
     strongroom_result_free(result);
 }
 
-/* Do the leader's work once a second. OK: one of @stop has come. EXPIRED: we no longer lead. */
+/* Does the leader's work once a second. Returns OK on a signal, EXPIRED if leadership is lost. */
 static enum strongroom_code work(struct strongroom *client, const struct strongroom_lock *lock,
                                  const sigset_t *stop)
 {
@@ -45,14 +45,14 @@ static enum strongroom_code work(struct strongroom *client, const struct strongr
     return STRONGROOM_OK;
 }
 
-/* Wait for our turn, lead, and resign. The library keeps the lease alive all the while. */
+/* Campaigns, leads, and resigns. The library keeps the lease alive throughout. */
 static enum strongroom_code serve_a_term(struct strongroom *client, const char *name,
                                          const sigset_t *stop)
 {
     const struct strongroom_options no_timeout = {.timeout_ms = STRONGROOM_FOREVER};
     const struct strongroom_result *result;
     printf("%s waits\n", name);
-    pthread_sigmask(SIG_UNBLOCK, stop, NULL); /* a candidate may just die: its place expires */
+    pthread_sigmask(SIG_UNBLOCK, stop, NULL); /* a candidate can just exit: its key expires */
     enum strongroom_code code =
         strongroom_campaign(client, strongroom_text("reminders/leader"), strongroom_text(name),
                             TTL_SECONDS, &no_timeout, &result);

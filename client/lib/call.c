@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The states of a call, and its memory. A call that has ended is kept with its buffers, so that the
- * next one allocates nothing.
+ * Implements the call state machine and its memory. Finished calls are cached with their buffers,
+ * so that the next call allocates nothing.
  */
 #include "client/lib/call.h"
 
@@ -17,9 +17,9 @@
 #define SPARE_CALLS_MAX 1024
 #define SPARE_BYTES_MAX ((size_t)16 << 10)
 #define ARENA_BYTES_MAX ((size_t)2 << 30)
-/* Servers take less, unless an etcd is told otherwise. */
+/* Servers have a lower limit, unless etcd is configured otherwise. */
 #define REQUEST_BYTES_MAX ((size_t)64 << 20)
-/* Other calls do not wait while a larger answer is unpacked. */
+/* Larger responses are unpacked without the mutex, so they do not block other calls. */
 #define LOCKED_UNPACK_BYTES_MAX ((size_t)64 << 10)
 
 struct call *call_new(struct strongroom *client, void *task)
@@ -166,7 +166,7 @@ char *call_copy(struct call *call, struct sr_arena *arena, struct strongroom_byt
     return copy == NULL || bytes.size == 0 ? copy : memcpy(copy, bytes.data, bytes.size);
 }
 
-/* What a step has gone on from is forgotten. False: the call may not go on, and has failed. */
+/* Clears the previous step's result and enters @state. Returns false if the call has failed. */
 static bool activate(struct call *call, enum call_state state, call_step *then)
 {
     struct strongroom *client = call->client;
@@ -186,7 +186,7 @@ static bool activate(struct call *call, enum call_state state, call_step *then)
         call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
     } else if (state == CALL_PARKED && client->now_ms >= call->deadline_ms) {
         call_fail(call, STRONGROOM_TIMEOUT,
-                  "the deadline has passed"); /* a tick may never see it */
+                  "deadline exceeded"); /* a tick might never observe it */
     } else if (!call->is_background) {
         loop_use_fast_tick(client);
     }
@@ -201,7 +201,7 @@ void call_park(struct call *call, struct sr_list *list, uint64_t wake_ms, call_s
     }
 }
 
-/* Returns where the @size bytes of the request go. NULL: the call has failed. */
+/* Returns the buffer for the @size bytes of the request, or NULL if the call has failed. */
 static uint8_t *enqueue(struct call *call, const struct method *method, unsigned traits,
                         size_t size, call_step *then)
 {
@@ -263,7 +263,7 @@ bool call_unpack(struct call *call, const ProtobufCMessageDescriptor *descriptor
     call->response = sr_message_unpack(descriptor, &call->arena, packed.data, packed.size, &err);
     if (call->response == NULL) {
         call_fail(call, err.status == SR_LIMIT ? STRONGROOM_NO_MEMORY : STRONGROOM_PROTOCOL,
-                  "the answer: %s", err.text);
+                  "invalid response: %s", err.text);
     }
     return call->response != NULL;
 }

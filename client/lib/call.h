@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A call is one thing that the user, or the library itself, waits for. It may take several
- * requests: after each a step runs, which sends the next one, or else leaves the call finished.
+ * Defines a call: one operation that the application or the library waits for. It may consist of
+ * several requests. After each, a step runs that either sends the next or finishes the call.
  *
- *           ┌──call_send──► QUEUED ◄──retry──► SENT ──┐
- *   HELD ───┤                                         ├──► READY ──step──► HELD
- *           └──call_park──► PARKED ───────────────────┘
+ *            ┌──call_send──► QUEUED ◄──retry──► SENT ──┐
+ *    HELD ───┤                                         ├──► READY ──step──► HELD
+ *            └──call_park──► PARKED ───────────────────┘
  *
- * The owner runs the steps: the thread that waits, strongroom_dispatch, or for a chore any turn of
- * the loop. So the synchronous and the asynchronous form of a call are the same code.
+ * The call's owner runs the steps: the waiting thread, strongroom_dispatch, or, for a background
+ * call, any loop iteration. Synchronous and asynchronous calls therefore share the same code.
  */
 #ifndef SR_CLIENT_LIB_CALL_H
 #define SR_CLIENT_LIB_CALL_H
@@ -25,28 +25,28 @@
 #define CALL_URL_BYTES     280
 /* Before each gRPC message: a flag, and its size. */
 #define GRPC_PREFIX_BYTES 5
-/* A little more than the largest answer of a server. */
+/* Slightly more than a server's largest response. */
 #define GRPC_MESSAGE_BYTES_MAX ((size_t)257 << 20)
 
 enum call_state { CALL_HELD, CALL_QUEUED, CALL_SENT, CALL_PARKED, CALL_READY };
 
-/* What a request is like. */
+/* Properties of a request that determine routing and retries. */
 enum call_trait {
     CALL_CHANGES = 1 << 0,    /* if it may have arrived, a failure is OUTCOME_UNKNOWN */
     CALL_HAS_ID = 1 << 1,     /* it gets a request id */
-    CALL_REPEATABLE = 1 << 2, /* it may take effect twice */
+    CALL_REPEATABLE = 1 << 2, /* safe to execute twice */
     CALL_TO_LEADER = 1 << 3,
-    CALL_NEEDS_LEADER = 1 << 4, /* a node without a leader shall refuse it */
-    CALL_STREAM = 1 << 5,       /* its owner takes the messages as they come */
-    CALL_LONG = 1 << 6,         /* a late answer says nothing about the node */
-    CALL_RAW = 1 << 7,          /* the user has packed it */
+    CALL_NEEDS_LEADER = 1 << 4, /* a node without a leader must reject it */
+    CALL_STREAM = 1 << 5,       /* its owner consumes messages as they arrive */
+    CALL_LONG = 1 << 6,         /* a slow response does not indicate an unhealthy node */
+    CALL_RAW = 1 << 7,          /* packed by the application */
     CALL_LOGIN = 1 << 8,
-    CALL_PROBE = 1 << 9,   /* it is for one node, and is not sent again */
-    CALL_URGENT = 1 << 10, /* it waits neither behind other calls nor for a login */
+    CALL_PROBE = 1 << 9,   /* bound to one node and never retried */
+    CALL_URGENT = 1 << 10, /* bypasses the queue and does not wait for a login */
 
     CALL_READ = CALL_REPEATABLE | CALL_NEEDS_LEADER,
     CALL_WRITE = CALL_CHANGES | CALL_HAS_ID | CALL_TO_LEADER | CALL_NEEDS_LEADER,
-    /* A write of the library's own that a lease undoes, whether it took effect or not. */
+    /* An internal write that is safe to retry, because lease expiry undoes it. */
     CALL_LEASED_WRITE = CALL_READ | CALL_TO_LEADER,
 };
 
@@ -58,13 +58,13 @@ struct method {
 struct call;
 typedef void call_step(struct call *call);
 
-/* One time that a request is sent. */
+/* One transmission of a request. */
 struct attempt {
     struct endpoint *endpoint; /* valid while the call is sent */
     bool is_to_etcd;
     int32_t stream_id;
     uint64_t sent_ms;
-    uint64_t login; /* the number of the one whose token it has */
+    uint64_t login; /* number of the login whose token was sent */
     size_t sent_bytes;
     bool has_data;
     bool has_message;
@@ -94,25 +94,25 @@ struct call {
     void *task;         /* what these work on */
     bool is_opening;    /* it waits for the beginning of a stream */
 
-    /* The present request. */
+    /* The current request. */
     struct method method;
     unsigned traits;
     unsigned tries;
-    unsigned failovers;   /* how often it was taken from a node that had not answered */
+    unsigned failovers;   /* moves away from unresponsive nodes */
     bool is_repeat;       /* the next write takes result.request_id as it is */
     bool outcome_unknown; /* an attempt may have taken effect */
-    bool is_broken;       /* a stream has failed for a reason that will pass */
+    bool is_broken;       /* a stream failed with a transient error */
     int64_t id_created_ms;
     const uint8_t *tag; /* 16 bytes that identify a write whose repeat differs; or NULL */
     struct attempt attempt;
-    struct sr_buf *input; /* where the answer goes: `answer`, unless it is a stream */
+    struct sr_buf *input; /* receives the response: `response_buf`, unless it is a stream */
     void (*on_data)(struct call *call, size_t size); /* of a stream; it may drop the call */
     void *response;                                  /* unpacked, in `arena` */
 
-    /* From here on nothing is cleared when the call is used again. */
+    /* The following fields are not cleared when the call is reused. */
     struct sr_buf request;
     struct sr_buf response_buf;
-    struct sr_arena arena;   /* lives until the next answer */
+    struct sr_arena arena;   /* reset for each response */
     struct sr_arena scratch; /* lives as long as the call */
     char url[CALL_URL_BYTES];
     char message[CALL_MESSAGE_BYTES];
@@ -133,27 +133,29 @@ static inline bool call_is_ok(const struct call *call)
     return call->result.code == STRONGROOM_OK;
 }
 
-/* ---- For public functions: begin, send or park if that gave a call, and run. ---- */
+/* ---- For public functions: call_begin, then send or park, then call_run. ---- */
 
-/* Take the mutex, and make a call. Replaces *@options if it is NULL. NULL: call_run tells why. */
+/* Locks the mutex and creates a call. Replaces a NULL *@options with defaults. On failure, returns
+ * NULL, and call_run reports the reason. */
 struct call *call_begin(struct strongroom *client, const struct strongroom_options **options);
-/* Wait for @call unless it is asynchronous, and give the mutex back. */
+/* Waits for @call unless it is asynchronous, and unlocks the mutex. */
 enum strongroom_code call_run(struct strongroom *client, struct call *call,
                               const struct strongroom_result **ret);
 
 /* ---- For steps: the call is held. ---- */
 
-/* Make a chore without a deadline. It is freed when it is finished. NULL: no memory, or closed. */
+/* Creates a background call without a deadline, which is freed when it finishes. Returns NULL if
+ * out of memory or closed. */
 struct call *call_new(struct strongroom *client, void *task);
-/* Pack @request and queue it. @then finds the answer in `response`, or else a failure. */
+/* Packs and queues @request. @then runs with `response` set, or with a failed result. */
 void call_send(struct call *call, const struct method *method, unsigned traits,
                const ProtobufCMessage *request, call_step *then);
 void call_send_packed(struct call *call, const struct method *method, unsigned traits,
                       struct strongroom_bytes request, call_step *then);
 /* Wait in @list, which may be NULL, for call_finish or until @wake_ms. */
 void call_park(struct call *call, struct sr_list *list, uint64_t wake_ms, call_step *then);
-/* Memory in one of the call's arenas: zeros, or a copy with a zero behind it. NULL: it has failed.
- */
+/* Allocate zeroed memory or a NUL-terminated copy in one of the call's arenas. On failure, they
+ * fail the call and return NULL. */
 void *call_alloc(struct call *call, struct sr_arena *arena, size_t size);
 char *call_copy(struct call *call, struct sr_arena *arena, struct strongroom_bytes bytes);
 /* Unpack @packed into `response`. False: the call has failed. */
@@ -164,20 +166,20 @@ bool call_unpack(struct call *call, const ProtobufCMessageDescriptor *descriptor
 
 /* Take @call out of its list. If it was sent, cancel the attempt. */
 void call_dequeue(struct call *call);
-/* Let the next turn send it. It is queued, and in no list. */
+/* Schedules a queued, unlinked call for the next iteration. */
 void call_make_sendable(struct call *call);
-/* Make it ready. */
+/* Marks the call ready. */
 void call_finish(struct call *call);
-/* Give it an error, and make it ready unless it is held. The arguments may point to its message. */
+/* Sets an error and marks the call ready unless it is held. Arguments may alias its message. */
 void call_fail(struct call *call, enum strongroom_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void call_fail_no_memory(struct call *call);
-/* Free it without another step. Not from its own step. NULL is fine. */
+/* Frees @call (may be NULL) without running another step. Must not be called from its own step. */
 void call_drop(struct call *call);
-/* Run the step of a call that is ready. True: it is finished. For a user's call this may give the
- * mutex back for a while. */
+/* Runs the step of a ready call and returns whether the call has finished. May temporarily release
+ * the mutex for an application call. */
 bool call_advance(struct call *call);
-/* Free the calls that are kept for their memory. */
+/* Frees the calls cached for reuse. */
 void call_free_spares(struct strongroom *client);
 
 #endif

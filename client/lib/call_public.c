@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The way into and out of each public call.
+ * Implements the common entry and exit of every public call.
  */
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens and closes a client. Its memory stays until the last result, stream and cache is freed, so
- * that the user may free these in any order.
+ * Opens and closes a client. The client is reference counted, so the application may free it and
+ * its results, streams, and caches in any order.
  */
 #include "client/lib/client.h"
 
@@ -78,13 +78,13 @@ static struct strongroom *new_client(void)
     return client;
 }
 
-/* The result of @call says how it went. */
+/* Configures and starts the client. Reports errors through @call. */
 static void start_client(struct call *call, const struct strongroom_config *config)
 {
     struct strongroom *client = call->client;
     struct sr_err err = {0};
     if (getentropy(&client->next_id, sizeof(client->next_id)) != 0) {
-        call_fail(call, STRONGROOM_UNAVAILABLE, "the kernel gives no random numbers: %m");
+        call_fail(call, STRONGROOM_UNAVAILABLE, "failed to get random bytes from the kernel: %m");
         return;
     }
     client->random = (unsigned)(client->next_id >> 32);
@@ -92,7 +92,7 @@ static void start_client(struct call *call, const struct strongroom_config *conf
         call_fail(call, err.status == SR_LIMIT ? STRONGROOM_NO_MEMORY : STRONGROOM_INVALID, "%s",
                   err.text);
     } else if (!loop_open(client, !config->own_loop)) {
-        call_fail(call, STRONGROOM_NO_MEMORY, "the event loop cannot be made: %m");
+        call_fail(call, STRONGROOM_NO_MEMORY, "failed to create the event loop: %m");
     } else {
         client_read_clock(client);
         routing_tick(client);
@@ -148,7 +148,7 @@ void strongroom_shutdown(struct strongroom *client)
     client_unlock(client);
 }
 
-/* Run the last completions, and give the revokes that they leave some time. */
+/* Runs the remaining completions and waits briefly for the lease revocations that they start. */
 static void linger(struct strongroom *client)
 {
     sr_check(!client->is_dispatching && sr_list_is_empty(&client->waiters));

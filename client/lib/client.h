@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of a client. One mutex guards all of it, with its calls, streams and caches. Each
- * function of this folder's private headers needs that mutex, unless it says otherwise.
+ * Defines the client's internal state. One mutex protects it and its calls, streams, and caches.
+ * Every function in this folder's private headers requires that mutex unless noted otherwise.
  *
- *   kv, txn, range, watch, lease, lock, records, cache    make requests of what the user wants
- *   call, loop                                            queue them, wait, deliver the results
- *   routing, retry, probe, login, replacement             decide where they go, and whether again
- *   endpoint, connection, transport                       one node: HTTP/2, TLS, a socket
+ *    kv, txn, range, watch, lease, lock, records, cache    turn API calls into requests
+ *    call, loop                                            queue them, wait, deliver the results
+ *    routing, retry, probe, login, replacement             choose the node, and decide on retries
+ *    endpoint, connection, transport                       one node: HTTP/2, TLS, a socket
  *
- * Nothing here aborts for lack of memory: all of it comes from sr_try_alloc.
+ * The library never aborts when out of memory: it allocates only with sr_try_alloc.
  */
 #ifndef SR_CLIENT_LIB_CLIENT_H
 #define SR_CLIENT_LIB_CLIENT_H
@@ -26,7 +26,7 @@ struct replacement {
     strongroom_done *on_follow; /* NULL: the client does not follow */
     void *arg;
     uint64_t generation;   /* counts replacements */
-    uint64_t suspected_ms; /* since when only another cluster responds; 0: that is not so */
+    uint64_t suspected_ms; /* since when only another cluster has responded; 0: not suspected */
     bool is_replaced;      /* and not followed: calls fail */
     uint64_t previous_id;  /* of the cluster that the client has left */
     char message[CALL_MESSAGE_BYTES];
@@ -35,12 +35,12 @@ struct replacement {
 struct strongroom {
     pthread_mutex_t mutex;
     size_t references; /* the user's, and one for each call, stream and cache */
-    bool is_shut_down; /* the user's calls are refused */
-    bool is_closed;    /* all calls are */
-    uint64_t now_ms;   /* when the present call or turn began; it counts a suspend of the machine */
+    bool is_shut_down; /* application calls are rejected */
+    bool is_closed;    /* background calls are rejected too */
+    uint64_t now_ms;   /* start of the current call or iteration; includes system suspend */
     unsigned random;   /* for rand_r: jitter, and nothing secret */
 
-    /* Of the config. */
+    /* From the configuration. */
     uint32_t timeout_ms;
     uint32_t silence_ms;
     uint32_t calls_max;
@@ -53,28 +53,28 @@ struct strongroom {
     /* The cluster. */
     struct endpoint *endpoints[CLIENT_ENDPOINTS_MAX];
     size_t endpoint_count;
-    uint64_t cluster_id; /* 0: none has answered yet */
+    uint64_t cluster_id; /* 0: no node has responded yet */
     uint64_t term;       /* the greatest that had a leader */
-    int64_t revision;    /* the greatest that a node has told of */
+    int64_t revision;    /* the highest that any node has reported */
     struct replacement replacement;
-    uint64_t alert_since_ms; /* calls have trouble, so nodes are probed often */
+    uint64_t alert_since_ms; /* calls are failing or slow, so nodes are probed often */
     uint64_t alert_until_ms;
 
     /* Calls. */
-    struct sr_list active;           /* all whose deadline counts */
-    struct sr_list sendable;         /* these wait for the next turn, or for room */
+    struct sr_list active;           /* all calls with a running deadline */
+    struct sr_list sendable;         /* waiting for the next iteration or for capacity */
     struct sr_list delayed;          /* these wait for a time, a node, or the login */
     struct sr_list background_calls; /* ready, and the library's own */
     struct sr_list completions;      /* ready, and asynchronous */
-    struct sr_list spare;            /* kept for their memory */
+    struct sr_list spare;            /* cached for reuse */
     size_t spare_count;
-    size_t call_count;              /* the user's that are under way */
+    size_t call_count;              /* application calls in flight */
     enum strongroom_code rejection; /* why call_begin gave NULL */
     uint64_t next_id;
     size_t stream_count;
     struct sr_list contenders; /* asynchronous updates that have met a conflict (records.c) */
     struct sr_list keepalives;
-    struct sr_list renewals; /* calls that will start a keeper for a known lease */
+    struct sr_list renewals; /* calls that will start a keepalive for an existing lease */
     size_t keepalive_count;
     size_t revoke_count; /* of leases that are revoked in the background */
 
@@ -95,16 +95,16 @@ struct strongroom {
     pthread_t thread;
 };
 
-/* Take the mutex, which the caller does not hold. */
+/* Locks the mutex. */
 void client_lock(struct strongroom *client);
-/* Wake who has work now, and give the mutex back. This frees a client without references. */
+/* Wakes threads that have work and unlocks the mutex. Frees the client if it has no references. */
 void client_unlock(struct strongroom *client);
-/* base/clock.h is not for the library: it has global state. */
+/* Reads a clock directly, because base/clock.h has global state. */
 uint64_t client_clock_ms(clockid_t clock);
 /* Set now_ms. */
 void client_read_clock(struct strongroom *client);
-/* A pause before try number @tries + 1: @initial_ms, doubled each time up to @max_ms, less up to a
- * half at random. */
+/* Returns the delay before attempt @tries + 1: @initial_ms, doubled each time up to @max_ms, minus
+ * a random jitter of up to half. */
 uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned initial_ms,
                            unsigned max_ms);
 /* Fill in a new @client from @config. SR_INVALID names the field. SR_LIMIT: no memory. */

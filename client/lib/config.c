@@ -21,20 +21,20 @@ static const char *setting(const struct strongroom_config *config, const char *v
 static int parse_endpoints(struct strongroom *client, const char *text, struct sr_err *err)
 {
     if (*text == 0) {
-        return sr_err_set(err, SR_INVALID, "endpoints: there are none (STRONGROOM_ENDPOINTS)");
+        return sr_err_set(err, SR_INVALID, "endpoints: none configured (STRONGROOM_ENDPOINTS)");
     }
     for (size_t number = 1; *text != 0; number++) {
         struct address address;
         size_t size = strcspn(text, ", ");
         if (!address_parse(text, size, &address)) { /* the text may hold a password */
             return sr_err_set(err, SR_INVALID,
-                              "endpoints: number %zu is not like https://host:port", number);
+                              "endpoints: entry %zu must have the form https://host:port", number);
         }
         if (number > CONFIGURED_ENDPOINTS_MAX) {
             return sr_err_set(err, SR_INVALID, "endpoints: more than %d", CONFIGURED_ENDPOINTS_MAX);
         }
         if (number > 1 && address.is_plain != client->is_plain) {
-            return sr_err_set(err, SR_INVALID, "endpoints: some have TLS, and some have not");
+            return sr_err_set(err, SR_INVALID, "endpoints: cannot mix http:// and https://");
         }
         client->is_plain = address.is_plain;
         struct endpoint *endpoint = endpoint_add(client, &address);
@@ -75,10 +75,10 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
         }
     }
     if ((paths->of[PEM_CERTIFICATE][0] == 0) != (paths->of[PEM_KEY][0] == 0)) {
-        return sr_err_set(err, SR_INVALID, "certificate, private_key: each needs the other");
+        return sr_err_set(err, SR_INVALID, "certificate and private_key must be set together");
     }
     if (client->login.user[0] == 0 && config->password != NULL && *config->password != 0) {
-        return sr_err_set(err, SR_INVALID, "password: it needs a user");
+        return sr_err_set(err, SR_INVALID, "password is set without a user");
     }
     return SR_OK;
 }

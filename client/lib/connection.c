@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The HTTP/2 session of an endpoint, and the requests that go into it. Frames are gathered, so that
- * all calls of a turn share one TLS record and one system call.
+ * Runs an endpoint's HTTP/2 session: sends requests and receives their responses. Frames are
+ * buffered, so all calls of an iteration share one TLS record and one system call.
  */
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "client/lib/retry.h"
 
 #define RECORD_BYTES            16384
-#define READS_PER_ITERATION     32 /* then deadlines get their turn */
+#define READS_PER_ITERATION     32 /* bounded so that deadlines are still checked */
 #define WRITES_PER_ITERATION    128
 #define STREAM_WINDOW_BYTES     (1 << 20)
 #define CONNECTION_WINDOW_BYTES (8 << 20)
@@ -120,8 +120,9 @@ int connection_write(struct endpoint *endpoint, struct sr_err *err)
     }
     if (status == SR_OK && !nghttp2_session_want_read(connection->session)) {
         return sr_err_set(err, SR_IO,
-                          endpoint->node.is_probed ? "the node ended the connection"
-                                                   : "it does not serve gRPC over HTTP/2");
+                          endpoint->node.is_probed
+                              ? "the node closed the HTTP/2 session"
+                              : "the endpoint does not serve gRPC over HTTP/2");
     }
     return status;
 }
@@ -139,7 +140,7 @@ bool connection_has_capacity(const struct endpoint *endpoint)
                                                      NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
     max = max < OPEN_STREAMS_MAX ? max : OPEN_STREAMS_MAX;
     return connection->open_streams == 0 ||
-           connection->open_streams + 1 < max; /* one is the probe's */
+           connection->open_streams + 1 < max; /* one stream is reserved for the probe */
 }
 
 static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t *out,

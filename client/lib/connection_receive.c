@@ -24,7 +24,7 @@ static void decode_message(struct call *call, const char *text)
     call->attempt.has_message = true;
 }
 
-/* -1: @text is no number of up to three digits. */
+/* Parses a status of up to three digits. Returns -1 if it is invalid. */
 static int status_of(const char *text, size_t size)
 {
     return size >= 1 && size <= 3 && strspn(text, "0123456789") == size
@@ -32,7 +32,7 @@ static int status_of(const char *text, size_t size)
                : -1;
 }
 
-/* nghttp2 ends @name and @value with a zero. */
+/* nghttp2 NUL-terminates @name and @value. */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
                      void *arg)
@@ -74,7 +74,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     record_progress(endpoint, call);
     call->attempt.has_data = true;
     if (call->response_buf.size + size > GRPC_MESSAGE_BYTES_MAX) {
-        call_fail(call, STRONGROOM_LIMIT, "the answer is larger than 256 MiB");
+        call_fail(call, STRONGROOM_LIMIT, "the response is larger than 256 MiB");
     } else if (!sr_buf_try_append(call->input, data, size)) {
         call_fail_no_memory(call);
     } else if (call_has(call, CALL_STREAM)) {
@@ -105,9 +105,9 @@ static void end_attempt(struct endpoint *endpoint, struct call *call, uint32_t h
                (call_has(call, CALL_STREAM) || has_one_message(&call->response_buf))) {
         call_finish(call);
     } else if (attempt->grpc_code == 0) {
-        call_fail(call, STRONGROOM_PROTOCOL, "the answer is not one gRPC message");
+        call_fail(call, STRONGROOM_PROTOCOL, "the response is not a single gRPC message");
     } else if (http2_error == NGHTTP2_NO_ERROR) {
-        snprintf(reason, sizeof(reason), "the answer is not gRPC (HTTP status %d)",
+        snprintf(reason, sizeof(reason), "the response is not gRPC (HTTP status %d)",
                  attempt->http_status);
         retry_broken(call, reason);
     } else {
@@ -142,7 +142,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     } else if (frame->hd.type == NGHTTP2_HEADERS &&
                (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
         struct call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
-        if (call != NULL && call->attempt.sent_bytes < call->request.size) { /* it wants no more */
+        if (call != NULL && call->attempt.sent_bytes < call->request.size) { /* early response */
             end_attempt(endpoint, call, NGHTTP2_NO_ERROR);
         }
     }

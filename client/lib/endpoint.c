@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes the connection to one node, and makes it again. All endpoints are connected ahead of need,
- * so that a failover waits for no handshake.
+ * Connects and reconnects to one node. All endpoints are connected eagerly, so that a failover does
+ * not wait for a handshake.
  */
 #include "client/lib/endpoint.h"
 
@@ -51,7 +51,7 @@ static void stop_polling(struct endpoint *endpoint)
 
 static int poll_for(struct endpoint *endpoint, int fd, struct sr_err *err)
 {
-    /* For what a turn has left, EPOLLOUT brings the next one at once. */
+    /* If this iteration left work, EPOLLOUT triggers the next one immediately. */
     bool has_more = endpoint->connection.has_unread || endpoint->connection.output.size > 0;
     uint32_t events = EPOLLIN | (has_more || endpoint->transport.is_blocked ? EPOLLOUT : 0);
     bool is_new = endpoint->polled_fd < 0;
@@ -99,12 +99,12 @@ void endpoint_fail(struct endpoint *endpoint, const char *reason)
 
 void endpoint_remove(struct strongroom *client, size_t index)
 {
-    endpoint_fail(client->endpoints[index], "it is no longer a member");
+    endpoint_fail(client->endpoints[index], "no longer a member");
     sr_free(client->endpoints[index]);
     client->endpoints[index] = client->endpoints[--client->endpoint_count];
 }
 
-/* Try the next address of the host. If there is none, @err keeps what it says. */
+/* Tries the host's next address. If there is none, @err keeps the previous error. */
 static int connect_next(struct endpoint *endpoint, struct sr_err *err)
 {
     int status = SR_IO;
@@ -125,7 +125,7 @@ static int continue_lookup(struct endpoint *endpoint, struct sr_err *err)
         return SR_AGAIN;
     }
     if (lookup->error != 0) {
-        return sr_err_set(err, SR_IO, "the name cannot be resolved: %s",
+        return sr_err_set(err, SR_IO, "failed to resolve the host name: %s",
                           gai_strerror(lookup->error));
     }
     if (!endpoint->address.is_plain && lookup->files_err.status == SR_OK) {
@@ -180,12 +180,12 @@ void endpoint_on_event(struct strongroom *client, int fd)
     }
 }
 
-/* It has no time limit, since each new one would leave another thread behind. */
+/* The lookup has no timeout, because each retry would leave another blocked thread. */
 static int start_lookup(struct endpoint *endpoint, struct sr_err *err)
 {
     endpoint->lookup = lookup_start(&endpoint->address, &endpoint->client->credentials.paths);
     if (endpoint->lookup == NULL) {
-        return sr_err_set(err, SR_IO, "the name cannot be resolved: %m");
+        return sr_err_set(err, SR_IO, "failed to resolve the host name: %m");
     }
     set_state(endpoint, ENDPOINT_RESOLVING, CALL_NEVER);
     return poll_for(endpoint, endpoint->lookup->fd, err);
@@ -215,7 +215,8 @@ void endpoint_flush(struct endpoint *endpoint)
     if (connection_write(endpoint, &err) == SR_IO ||
         poll_for(endpoint, endpoint->transport.fd, &err) != SR_OK) {
         if (endpoint->transport.error != 0) {
-            (void)connection_read(endpoint, &err); /* its last answers, or an alert that says why */
+            (void)connection_read(endpoint,
+                                  &err); /* final responses, or a TLS alert with the cause */
         }
         endpoint_fail(endpoint, err.text);
     }

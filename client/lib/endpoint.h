@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One address of a node, the one connection to it, and what we know of the node.
+ * Defines an endpoint: a node's address, the connection to it, and the node's last known state.
  *
- *   IDLE ──► LOOKING_UP ──► CONNECTING ──► SHAKING_HANDS ──► CONNECTED, and in use after a probe
- *    ▲───────────────── any failure, and then a pause ───────────┘
+ *    IDLE ──► RESOLVING ──► CONNECTING ──► HANDSHAKING ──► CONNECTED (usable after a probe)
+ *     ▲───────────────── any failure, then a backoff ──────────┘
  */
 #ifndef SR_CLIENT_LIB_ENDPOINT_H
 #define SR_CLIENT_LIB_ENDPOINT_H
@@ -21,7 +21,7 @@ enum endpoint_state {
     ENDPOINT_CONNECTED
 };
 
-/* It is forgotten with the connection. A time of 0 means "not so". */
+/* The node's state, reset with the connection. A time of 0 means that the condition is false. */
 struct node {
     bool is_probed;
     bool is_etcd;
@@ -30,15 +30,15 @@ struct node {
     bool is_leaderless;
     bool is_in_zone;
     uint64_t id;
-    uint64_t term; /* 0: it does not tell us */
+    uint64_t term; /* 0: not reported */
     int64_t revision;
-    uint64_t lagging_since_ms; /* probes have found it at this revision, and others further */
+    uint64_t lagging_since_ms; /* it has stayed at this revision while other nodes are ahead */
     bool is_stuck;             /* for too long */
     uint64_t probed_ms;
-    uint64_t listed_ms;        /* when we asked for MemberList */
-    uint64_t quiet_since_ms;   /* its last byte, or our last PING if that is later */
+    uint64_t listed_ms;        /* time of the last MemberList request */
+    uint64_t quiet_since_ms;   /* last byte received, or last PING sent if later */
     uint64_t round_trip_ms;    /* the shortest */
-    uint64_t waiting_since_ms; /* it has answered no call since, though it had some */
+    uint64_t waiting_since_ms; /* it has had pending calls but no response since then */
     uint64_t unhealthy_since_ms;
     uint64_t avoid_until_ms; /* others are preferred */
 };
@@ -47,10 +47,10 @@ struct connection {
     nghttp2_session *session;
     struct pool pool;
     struct sr_buf output;
-    struct sr_list calls; /* that are sent */
-    size_t open_streams;  /* theirs, and those whose reset is not sent yet */
-    bool has_unread;      /* TLS holds bytes that the last turn has left */
-    bool out_of_memory;   /* a frame could not be queued: the connection must end */
+    struct sr_list calls; /* in flight */
+    size_t open_streams;  /* including canceled streams whose reset is not yet sent */
+    bool has_unread;      /* TLS has buffered bytes left from the last iteration */
+    bool out_of_memory;   /* a frame could not be queued: the connection must close */
 };
 
 struct endpoint {
@@ -58,9 +58,9 @@ struct endpoint {
     struct address address;
     bool is_configured;  /* by the config: it is never removed */
     bool is_unlisted;    /* no member advertises it any more */
-    unsigned tiebreaker; /* decides between equals, so that clients spread */
+    unsigned tiebreaker; /* random, so that clients spread over equally ranked nodes */
     enum endpoint_state state;
-    uint64_t due_ms;           /* the end of the pause, or of our patience with this state */
+    uint64_t due_ms;           /* when the backoff ends or this state times out */
     unsigned failures;         /* in a row */
     char failure[256];         /* the last one */
     uint64_t other_cluster_id; /* not 0: that failure was a response of this cluster */
@@ -74,29 +74,29 @@ struct endpoint {
     struct call *probe;
 };
 
-/* Find or add the endpoint of @address. NULL: there is no room or no memory. */
+/* Finds or adds the endpoint for @address. Returns NULL if the table is full or out of memory. */
 struct endpoint *endpoint_add(struct strongroom *client, const struct address *address);
-/* Close and free the one at @index. The last one takes its place. */
+/* Closes and frees the endpoint at @index. The last endpoint moves into its slot. */
 void endpoint_remove(struct strongroom *client, size_t index);
-/* Connect when it is time, and give up what takes too long. */
+/* Reconnects after the backoff, and enforces the connect and handshake timeouts. */
 void endpoint_tick(struct endpoint *endpoint);
-/* Go on with the endpoint that polls @fd. An event that is out of date does no harm. */
+/* Advances the endpoint that polls @fd. Stale events are harmless. */
 void endpoint_on_event(struct strongroom *client, int fd);
 /* Write what is queued. */
 void endpoint_flush(struct endpoint *endpoint);
-/* Close its connection, and try again later. Not from a callback of nghttp2. */
+/* Closes the connection and schedules a reconnect. Must not be called from an nghttp2 callback. */
 void endpoint_fail(struct endpoint *endpoint, const char *reason);
 
 /* ---- gRPC over HTTP/2 (RFC 9113; PROTOCOL-HTTP2.md of gRPC). Errors are as in transport.h. ----
  */
 
 int connection_open(struct endpoint *endpoint, struct sr_err *err);
-/* The attempts of its calls end for @reason. */
+/* Closes the session and fails its in-flight attempts with @reason. */
 void connection_close(struct endpoint *endpoint, const char *reason);
-/* Read what has come. Attempts that end go to retry.h. */
+/* Reads available data. Failed attempts are passed to retry.h. */
 int connection_read(struct endpoint *endpoint, struct sr_err *err);
 int connection_write(struct endpoint *endpoint, struct sr_err *err);
-/* Whether it will ever take another call, and whether it does so now. */
+/* Return whether the connection accepts new calls at all, and whether it has a free stream now. */
 bool connection_accepts_calls(const struct endpoint *endpoint);
 bool connection_has_capacity(const struct endpoint *endpoint);
 /* Begin an attempt of the queued @call. Without memory, the call fails. */

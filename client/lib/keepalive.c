@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A keeper is a chore that sleeps and renews in turns. The time of a lease counts from the moment
- * that we asked, and the leader's from a later one. So we give a lease up before the cluster does.
+ * Runs a background call per lease that alternately sleeps and renews. The client counts the TTL
+ * from when it sent the request and the leader from a later time, so the client always considers a
+ * lease expired before the cluster does.
  */
 #include "client/lib/keepalive.h"
 
 #include "proto/lease.pb-c.h"
 
 #define KEEPALIVES_MAX  16384
-#define PAUSE_MS        200 /* after a renewal that was refused */
+#define PAUSE_MS        200 /* after a rejected renewal */
 #define TTL_SECONDS_MAX INT64_C(9000000000)
 
 static const struct method method_renew = {"/etcdserverpb.Lease/LeaseKeepAlive",
@@ -17,7 +18,7 @@ static const struct method method_renew = {"/etcdserverpb.Lease/LeaseKeepAlive",
 struct keepalive {
     struct sr_list link;
     int64_t lease;
-    struct call *call; /* its deadline is the end of the lease */
+    struct call *call; /* its deadline is the lease's expiry */
     struct sr_list waiters;
 };
 
@@ -44,7 +45,7 @@ bool keepalive_read_response(struct call *call)
     const Etcdserverpb__LeaseKeepAliveResponse *response = call->response;
     call->result.lease = call_is_ok(call) ? response->id : 0;
     if (call_is_ok(call) && response->ttl <= 0) {
-        call_fail(call, STRONGROOM_NOT_FOUND, "there is no such lease");
+        call_fail(call, STRONGROOM_NOT_FOUND, "lease not found");
     } else if (call_is_ok(call)) {
         call->result.ttl_seconds = response->ttl;
     }
@@ -83,7 +84,7 @@ static void free_keepalive(struct call *call)
     struct keepalive *keepalive = call->task;
     sr_list_each (at, &keepalive->waiters) {
         call_fail(call_of(at), STRONGROOM_EXPIRED, "the lease is no longer renewed: %s",
-                  call_is_ok(call) ? "this client gave it up" : call->message);
+                  call_is_ok(call) ? "this client released it" : call->message);
     }
     sr_list_remove(&keepalive->link);
     call->client->keepalive_count--;

@@ -9,14 +9,14 @@
 
 /* Keep @lease alive, which has @ttl_seconds from @sent_ms on. False: @call has failed. */
 bool keepalive_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint64_t sent_ms);
-/* Stop that, if it is so. Who waits for the lease is told. */
+/* Stops renewing @lease, if it is being renewed, and notifies its waiters. */
 void keepalive_stop(struct strongroom *client, int64_t lease);
 void keepalive_stop_all(struct strongroom *client);
 /* As strongroom_lease_left_ms. */
 int64_t keepalive_left_ms(struct strongroom *client, int64_t lease);
 /* Renew @lease once. @then begins with keepalive_read_response. */
 void keepalive_renew(struct call *call, int64_t lease, call_step *then);
-/* Put the answer into the result. False: the call has failed. */
+/* Stores the response in the result. Returns false if the call has failed. */
 bool keepalive_read_response(struct call *call);
 
 #endif

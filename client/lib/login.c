@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Ten wrong passwords lock a user out, on all machines. So after a refusal, calls fail at once for
- * a while, and only a later call causes another login.
+ * Logs in and refreshes the token. Ten wrong passwords lock a user out on all machines, so after a
+ * rejected login, calls fail immediately for a while, and only a later call triggers another login.
  */
 #include "client/lib/login.h"
 
@@ -13,8 +13,8 @@
 #include "proto/auth.pb-c.h"
 
 #define PAUSE_MS          100
-#define PAUSE_PROBE_MS    5000  /* only a probe has asked for it */
-#define PAUSE_REJECTED_MS 30000 /* doubled with each refusal */
+#define PAUSE_PROBE_MS    5000  /* if only a probe needs the token */
+#define PAUSE_REJECTED_MS 30000 /* doubled with each rejection */
 #define DOUBLINGS_MAX     4
 
 static const struct method method_authenticate = {"/etcdserverpb.Auth/Authenticate",
@@ -28,7 +28,7 @@ static void set_token(struct strongroom *client, const char *token)
     login->rejections = 0;
     login->is_wanted = false;
     login->is_awaited = false;
-    for (size_t i = 0; i < client->endpoint_count; i++) { /* now they will tell who leads */
+    for (size_t i = 0; i < client->endpoint_count; i++) { /* probes can now report the leader */
         client->endpoints[i]->node.probed_ms = 0;
         probe_tick(client->endpoints[i]);
     }
@@ -128,7 +128,7 @@ enum strongroom_code strongroom_set_password(struct strongroom *client, const ch
     }
     struct login *login = &client->login;
     client_lock(client);
-    call_drop(login->call); /* it has the old one */
+    call_drop(login->call); /* it uses the old password */
     explicit_bzero(login->password, sizeof(login->password));
     memcpy(login->password, password, strlen(password));
     login->rejection[0] = 0;

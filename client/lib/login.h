@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gets a token for user and password, and a new one when it has ended.
+ * Obtains an auth token with the user and password, and renews it when it expires.
  */
 #ifndef SR_CLIENT_LIB_LOGIN_H
 #define SR_CLIENT_LIB_LOGIN_H
@@ -21,12 +21,12 @@ struct login {
     struct call *call;
 };
 
-/* Begin a login, if one is wanted and the last one is long enough ago. */
+/* Starts a login if one is needed and the backoff has elapsed. */
 void login_begin(struct strongroom *client);
-/* Whether @call should be sent again after a login, since it was refused with @error. */
+/* Returns whether @call, rejected with @error, should be retried after a login. */
 bool login_should_retry(const struct call *call, enum sr_api_error error);
-/* A node has refused the token of login @number. Calls wait for a newer one. False: there is no
- * user. */
+/* Reports that a node rejected the token of login @number, so calls wait for a newer one. Returns
+ * false if no user is configured. */
 bool login_refresh(struct strongroom *client, uint64_t number);
 /* Discard the token, and log in again. */
 void login_reset(struct strongroom *client);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A turn reads all sockets, then looks at the time, then sends all that is queued in one write for
- * each node. So after a pause of this process no node seems to have been silent.
+ * Runs the event loop. An iteration reads all sockets, then checks timeouts, then sends queued
+ * requests with one write per node. Reading first ensures that no node appears unresponsive after
+ * this process was paused.
  *
- * Time is a tick and no heap of timers: a call that is answered in time costs no timer at all.
+ * Timeouts use a periodic tick instead of a timer heap, so a call that completes in time needs no
+ * timer.
  */
 #include "client/lib/loop.h"
 
@@ -77,7 +79,7 @@ static void tick(struct strongroom *client)
         is_busy |= call->deadline_ms < soon_ms ||
                    (!call->is_background && (!is_parked || call->wake_ms < soon_ms));
         if (client->now_ms >= call->deadline_ms) {
-            routing_fail(call, STRONGROOM_TIMEOUT, "the deadline has passed");
+            routing_fail(call, STRONGROOM_TIMEOUT, "deadline exceeded");
         } else if (is_parked && client->now_ms >= call->wake_ms) {
             call_finish(call);
         }
@@ -87,7 +89,7 @@ static void tick(struct strongroom *client)
     routing_tick(client);
 }
 
-/* ---- Turns ---- */
+/* ---- Iterations ---- */
 
 void loop_run_background(struct strongroom *client)
 {
@@ -186,7 +188,7 @@ void loop_wait(struct call *call)
         return;
     }
     struct waiter waiter = {.cond = PTHREAD_COND_INITIALIZER};
-    if (sr_list_is_empty(&client->waiters)) { /* who polls strongroom_fd sleeps on */
+    if (sr_list_is_empty(&client->waiters)) { /* do not wake the poller of strongroom_fd */
         sr_check(poll_in(client->outer, EPOLL_CTL_MOD, client->poller, 0));
     }
     sr_list_init(&waiter.link);
@@ -212,7 +214,7 @@ void loop_wait(struct call *call)
 
 /* ---- Completions ---- */
 
-/* Only those that are ready now: one that makes another one ready must not keep the loop. */
+/* Runs only completions that are already ready, so that a chain of them cannot starve the loop. */
 static void run_completions(struct strongroom *client)
 {
     struct sr_list end;
@@ -263,7 +265,7 @@ int strongroom_fd(const struct strongroom *client)
     return client->outer;
 }
 
-/* ---- Beginning and end ---- */
+/* ---- Startup and shutdown ---- */
 
 static void *run_thread(void *arg)
 {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A node of ours tells all by MemberStatus. An etcd does not know that method, which is how we
- * recognise it, and is asked for Status and MemberList. So is, for the list, a node that wants a
- * login first.
+ * Probes nodes. A Strongroom node reports everything through MemberStatus. etcd is recognized by
+ * not implementing that method, and is queried with Status and MemberList. MemberList is also used
+ * for a node that requires a login first.
  *
- * One PING goes with each probe, and no other: an etcd throws out a client that sends PINGs while
- * it gets no answers.
+ * PINGs are sent only with probes, because etcd disconnects a client that sends PINGs while it is
+ * receiving no responses.
  */
 #include "client/lib/probe.h"
 
@@ -16,13 +16,12 @@
 #include "client/lib/routing.h"
 #include "proto/strongroom.pb-c.h"
 
-#define INTERVAL_ALERT_MS 40 /* in the first seconds of a trouble */
-#define LONG_ALERT_MS     3000
-#define INTERVAL_BUSY_MS  200 /* later; and a node that has calls of ours, or has no leader */
-#define INTERVAL_STREAM_MS                                                                         \
-    1000 /* a node with streams, and the leader, which shows that it is behind */
-#define INTERVAL_IDLE_MS 5000
-#define DEAD_MS          10000 /* beyond silence_ms */
+#define INTERVAL_ALERT_MS  40 /* during the first seconds of an alert */
+#define LONG_ALERT_MS      3000
+#define INTERVAL_BUSY_MS   200  /* later, and for a node with pending calls or no leader */
+#define INTERVAL_STREAM_MS 1000 /* nodes with streams, and the leader, to detect their lag */
+#define INTERVAL_IDLE_MS   5000
+#define DEAD_MS            10000 /* beyond silence_ms */
 
 const struct method method_member_status = {"/strongroom.v1.Cluster/MemberStatus",
                                             &strongroom__v1__member_status_response__descriptor};
@@ -41,7 +40,7 @@ static void send_probe(struct call *call, const struct method *method, call_step
     }
 }
 
-/* The endpoint of @call, if its node has answered or refused. Otherwise NULL. */
+/* Returns the endpoint of @call if its node responded, even with an error. Otherwise NULL. */
 static struct endpoint *responding_endpoint(struct call *call)
 {
     struct endpoint *endpoint = call->task;
@@ -49,10 +48,9 @@ static struct endpoint *responding_endpoint(struct call *call)
     if (call_is_ok(call) || call->result.grpc_code != 0) {
         return endpoint;
     }
-    if (connection_accepts_calls(
-            endpoint)) { /* one that stops gracefully still answers its calls */
-        endpoint_fail(endpoint, call->result.code == STRONGROOM_TIMEOUT ? "it does not answer"
-                                                                        : call->message);
+    if (connection_accepts_calls(endpoint)) { /* a draining node still completes its calls */
+        endpoint_fail(endpoint,
+                      call->result.code == STRONGROOM_TIMEOUT ? "not responding" : call->message);
     }
     return NULL;
 }
@@ -79,7 +77,7 @@ static void update_revision(struct endpoint *endpoint, int64_t revision)
 static bool check_header(struct endpoint *endpoint, const Etcdserverpb__ResponseHeader *header)
 {
     struct strongroom *client = endpoint->client;
-    char reason[128] = "its answer has no header";
+    char reason[128] = "the response has no header";
     if (header != NULL && (client->cluster_id == 0 || client->cluster_id == header->cluster_id)) {
         client->cluster_id = header->cluster_id;
         endpoint->other_cluster_id = 0;
@@ -88,8 +86,9 @@ static bool check_header(struct endpoint *endpoint, const Etcdserverpb__Response
         return true;
     }
     if (header != NULL) {
-        snprintf(reason, sizeof(reason), "it is of another cluster: %" PRIx64 ", and not %" PRIx64,
-                 header->cluster_id, client->cluster_id);
+        snprintf(reason, sizeof(reason),
+                 "belongs to another cluster: %" PRIx64 ", expected %" PRIx64, header->cluster_id,
+                 client->cluster_id);
     }
     endpoint_fail(endpoint, reason);
     endpoint->other_cluster_id = header != NULL ? header->cluster_id : 0;
@@ -108,7 +107,7 @@ static void update_leader(struct endpoint *endpoint, uint64_t leader, uint64_t t
     node->term = term;
     node->is_leader = leader == node->id;
     node->is_leaderless = leader == 0;
-    if (leader != 0 && term > client->term) { /* an etcd that is cut off counts terms on its own */
+    if (leader != 0 && term > client->term) { /* a partitioned etcd increments its term alone */
         client->term = term;
     }
 }
@@ -124,7 +123,7 @@ static void end_probe(struct endpoint *endpoint)
 
 /* ---- Members ---- */
 
-/* The list of a node without a leader may be old: it only adds. */
+/* An unhealthy node's member list may be stale, so it can add endpoints but not remove them. */
 static void mark_all_unlisted(const struct endpoint *reporter)
 {
     const struct strongroom *client = reporter->client;
@@ -172,7 +171,7 @@ static void on_member_list(struct call *call)
 static void list_members_if_due(struct call *call, struct endpoint *endpoint)
 {
     struct node *node = &endpoint->node;
-    if (!call_is_ok(call)) { /* what it has told before will not be brought up to date */
+    if (!call_is_ok(call)) { /* the previously reported state can no longer be refreshed */
         node->term = 0;
         node->is_leaderless = false;
         node->is_stuck = false;
@@ -234,7 +233,7 @@ static void on_member_status(struct call *call)
         send_probe(call, &method_status, on_status);
     } else if (endpoint->node.is_probed || sr_api_error_of_text(call->message) != SR_API_NONE) {
         list_members_if_due(call, endpoint);
-    } else { /* a proxy may speak for an etcd, which must not be trusted with request ids */
+    } else { /* may be a proxy in front of etcd, which does not support request IDs */
         endpoint_fail(endpoint, call->message);
     }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Asks each node who it is, who leads, and who the members are.
+ * Periodically queries each node for its identity, the leader, and the member list.
  */
 #ifndef SR_CLIENT_LIB_PROBE_H
 #define SR_CLIENT_LIB_PROBE_H

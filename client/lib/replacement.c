@@ -20,7 +20,7 @@ static bool is_cluster_alive(const struct strongroom *client)
 {
     for (size_t i = 0; i < client->endpoint_count; i++) {
         const struct node *node = &client->endpoints[i]->node;
-        /* A node that rejects the probe may have no leader. But etcd can reject it for good. */
+        /* A node that rejects the probe may have no leader, but etcd can reject it permanently. */
         bool has_reported = node->id != 0 && (node->term != 0 || node->is_etcd);
         if (has_reported && routing_is_healthy(client->endpoints[i])) {
             return true;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Detects that the client's cluster was replaced, and ends the work that belongs to it.
+ * Detects that the client's cluster was replaced, and fails the work that belongs to it.
  */
 #ifndef SR_CLIENT_LIB_REPLACEMENT_H
 #define SR_CLIENT_LIB_REPLACEMENT_H

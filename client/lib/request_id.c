@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The date of an id is read once. From then on its age goes by a clock that does not jump.
+ * Generates request IDs and tracks their age. An ID's timestamp is read once; after that, its age
+ * is measured with a clock that does not jump.
  */
 #include "client/lib/request_id.h"
 
 #include <time.h>
 
-/* The cluster promises ten minutes. The rest is for the way there, and for clocks that differ. */
+/* The cluster guarantees ten minutes. The margin covers transit time and clock skew. */
 #define DEDUP_WINDOW_MS (9 * 60 * 1000)
 #define CLOCK_AHEAD_MS  (60 * 1000)
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Request ids: the date in milliseconds (48 bits), a hash of the certificate's subject (16), and a
- * count that begins at random (64). A cluster takes an id for a new one if it has forgotten it, or
- * had it from another name. So the client must know both of an id, also one that another process
- * has made.
+ * Defines request IDs: a timestamp in milliseconds (48 bits), a hash of the certificate's subject
+ * (16), and a counter with a random start (64). The cluster treats an ID as new if it has expired
+ * or came from another identity, so the client must be able to read both from any ID, including one
+ * created by another process.
  */
 #ifndef SR_CLIENT_LIB_REQUEST_ID_H
 #define SR_CLIENT_LIB_REQUEST_ID_H
@@ -12,11 +12,11 @@
 
 /* Give @call a new id. */
 void request_id_make(struct call *call);
-/* Let its next write have @id, which was sent before. */
+/* Makes the call's next write reuse @id, which was sent before. */
 void request_id_reuse(struct call *call, const struct strongroom_request_id *id);
-/* Its id is of no use: make it all zero. */
+/* Clears an ID that can no longer be used for a repeat. */
 void request_id_clear(struct call *call);
-/* Whether it has an id that the cluster still knows, if it ever did. */
+/* Returns whether the cluster would still deduplicate the call's ID. */
 bool request_id_is_deduplicated(const struct call *call);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A result is the first member of its call. Where no call could be made, it is a constant.
+ * Implements results and their messages. A result is the first member of its call, or a constant if
+ * no call could be created.
  */
 #include "client/lib/result.h"
 
@@ -8,8 +9,8 @@
 
 #include "client/lib/request_id.h"
 
-#define COUNT_OF(array)    (sizeof(array) / sizeof((array)[0]))
-#define CODE(name, advice) [STRONGROOM_##name] = {#name, advice}
+#define COUNT_OF(array)  (sizeof(array) / sizeof((array)[0]))
+#define CODE(name, hint) [STRONGROOM_##name] = {#name, hint}
 
 static const struct {
     const char *name;
@@ -17,18 +18,18 @@ static const struct {
 } codes[] = {
     CODE(OK, ""),
     CODE(OUTCOME_UNKNOWN, "read the record to find out whether the write took effect"),
-    CODE(RESPONSE_LOST, "do not repeat the write; read what you need of its answer"),
+    CODE(RESPONSE_LOST, "do not repeat the write; read the data that you needed from its response"),
     CODE(END, "close the stream"),
     CODE(NOT_FOUND, "check the name; it may have been deleted, or have expired"),
     CODE(TIMEOUT, "nothing has changed: try again, or allow more time"),
     CODE(UNAVAILABLE, "nothing has changed: check endpoints and certificates, or try again later"),
-    CODE(INVALID, "correct what the message names"),
+    CODE(INVALID, "correct the argument named in the message"),
     CODE(UNAUTHENTICATED, "check user and password, and whether the user is locked out"),
-    CODE(DENIED, "ask an administrator for a role that permits this"),
-    CODE(COMPACTED, "read the keys as they are now, and go on from that revision"),
-    CODE(EXPIRED, "stop the work that it guarded, and get a new one"),
-    CODE(REJECTED, "nothing has changed: remove the reason, and try again"),
-    CODE(LIMIT, "have less under way at a time, or raise the bound"),
+    CODE(DENIED, "have an administrator grant a role that permits this"),
+    CODE(COMPACTED, "read the current keys, and continue from that revision"),
+    CODE(EXPIRED, "stop the work that the lease or lock protected, and acquire a new one"),
+    CODE(REJECTED, "nothing has changed: fix the cause, and try again"),
+    CODE(LIMIT, "reduce concurrency, or raise the limit"),
     CODE(NO_MEMORY, "free some memory or descriptors, and try again"),
     CODE(CANCELLED, "open it again if you still need it"),
     CODE(PROTOCOL, "check that the endpoint is the client port of a node"),
@@ -41,8 +42,9 @@ static const struct {
     }
 
 static const struct strongroom_result constants[] = {
-    CONSTANT(INVALID, "the client, stream or cache is NULL", "check how opening it ended"),
-    CONSTANT(LIMIT, "too many calls are under way", "wait for some of them, or raise calls_max"),
+    CONSTANT(INVALID, "the client, stream or cache is NULL",
+             "check the result of the call that opened it"),
+    CONSTANT(LIMIT, "too many calls in flight", "wait for some of them, or raise calls_max"),
     CONSTANT(NO_MEMORY, "out of memory", "free some memory, and try again"),
     CONSTANT(CANCELLED, "the client was shut down", "open a new client"),
 };
@@ -50,7 +52,7 @@ static const struct strongroom_result constants[] = {
 void result_explain(struct call *call)
 {
     struct strongroom_result *result = &call->result;
-    for (char *at = call->message; *at != 0; at++) { /* it may be a stranger's, and go to a log */
+    for (char *at = call->message; *at != 0; at++) { /* untrusted text that may be logged */
         if ((uint8_t)*at < ' ' || *at == 0x7f) {
             *at = ' ';
         }
@@ -60,7 +62,7 @@ void result_explain(struct call *call)
     result->hint = result->hint != NULL ? result->hint : codes[result->code].hint;
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_deduplicated(call)) {
         result->hint =
-            "repeat the call with its request id within nine minutes: it takes effect once";
+            "repeat the call with its request ID within nine minutes: it takes effect once";
     } else if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
         request_id_clear(call);
     }

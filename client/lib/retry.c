@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The table of errors in docs/api.md, as code. It asks two things of a refusal: did this attempt
- * certainly have no effect, and may another one fare better?
+ * Implements the error table of docs/api.md. Each error is classified by whether the attempt
+ * certainly had no effect, and whether a retry may succeed.
  *
- * A refusal of the second attempt says nothing about the first, unless the state machine gave it:
- * only that looks at request ids. So most refusals leave an unknown outcome unknown.
+ * A rejected second attempt implies nothing about the first, unless the state machine rejected it,
+ * because only the state machine checks request IDs. So most errors leave an unknown outcome
+ * unknown.
  */
 #include "client/lib/retry.h"
 
@@ -22,7 +23,7 @@ enum retry_flags {
     NO_EFFECT = 1 << 0,
     RETRYABLE = 1 << 1,
     AVOID_NODE = 1 << 2,
-    DEFINITIVE = 1 << 3, /* each attempt has got, or would get, this answer */
+    DEFINITIVE = 1 << 3, /* every attempt has the same result */
 };
 
 bool retry_is_safe(const struct call *call)
@@ -43,11 +44,12 @@ static void try_again(struct call *call)
     call_dequeue(call);
     routing_alert(client);
     if (call_has(call, CALL_STREAM) &&
-        call->attempt.has_data) { /* its owner knows where to go on */
+        call->attempt.has_data) { /* its owner knows where to resume */
         call->is_broken = true;
         call_fail(call, STRONGROOM_UNAVAILABLE, "%s", call->message);
     } else if (call->outcome_unknown && is_etcd && call_has(call, CALL_HAS_ID)) {
-        call_fail(call, STRONGROOM_UNAVAILABLE, "%s; an etcd knows no request ids", call->message);
+        call_fail(call, STRONGROOM_UNAVAILABLE, "%s; etcd does not support request IDs",
+                  call->message);
     } else if (call->outcome_unknown && !retry_is_safe(call)) {
         call_fail(call, STRONGROOM_UNAVAILABLE, "%s", call->message);
     } else {
@@ -88,7 +90,7 @@ static unsigned classify_grpc_code(const struct call *call)
     case SR_GRPC_DATA_LOSS:
     case SR_GRPC_UNAUTHENTICATED:
         return NO_EFFECT;
-    default: /* an etcd passes these on without a code */
+    default: /* etcd returns these without a status code */
         return strncmp(call->message, "raft", 4) == 0 || strncmp(call->message, "context ", 8) == 0
                    ? RETRYABLE
                    : 0;
@@ -119,7 +121,8 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
         return RETRYABLE | (is_etcd ? 0 : NO_EFFECT);
     case SR_API_STOPPED:
         return RETRYABLE | AVOID_NODE | (is_etcd ? 0 : NO_EFFECT);
-    case SR_API_NO_SPACE: /* an etcd may apply the write that fills it; here it may be one node's */
+    case SR_API_NO_SPACE: /* etcd may have applied the write; in Strongroom, only one node may be
+                             full */
         return is_etcd ? 0 : NO_EFFECT | (call->tries < 2 ? RETRYABLE | AVOID_NODE : 0);
     case SR_API_NOT_ENOUGH_STARTED:
         return NO_EFFECT;

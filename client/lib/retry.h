@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides what becomes of a sent call whose attempt has failed: it is queued again, or it fails.
+ * Decides whether a call whose attempt failed is retried or fails.
  */
 #ifndef SR_CLIENT_LIB_RETRY_H
 #define SR_CLIENT_LIB_RETRY_H
@@ -9,9 +9,9 @@
 
 /* Whether @call may be sent again though an attempt may have taken effect. */
 bool retry_is_safe(const struct call *call);
-/* The attempt got no answer, for @reason. */
+/* Handles an attempt that got no response because of @reason. */
 void retry_broken(struct call *call, const char *reason);
-/* The server has refused it: attempt.grpc_code and `message` say how. */
+/* Handles an attempt that the server rejected with attempt.grpc_code and `message`. */
 void retry_rejected(struct call *call);
 
 #endif

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A node can fail without closing its connection. We tell three ways apart:
+ * Ranks nodes and fails calls over. A node can fail without closing its connection in three ways:
  *
- *   silent     it answers no PING: its process, its machine or the network hangs
- *   cut off    it answers, but has no leader, one of an old term, or stands still at an old
- * revision stalled    it says that all is well, but answers no call: its disk hangs
+ *    unresponsive  no reply to PING: its process, machine, or network hangs
+ *    partitioned   it responds, but has no leader, an old term, or a revision that does not advance
+ *    stalled       it reports that it is healthy, but completes no call: its disk hangs
  *
- * Leaving a node is cheap, as the connection stays and a request id makes a second attempt
- * harmless. So we leave early, and do not mind being wrong.
+ * Failover is cheap, because the connection stays open and request IDs make retries safe. So the
+ * client fails over early and tolerates false positives.
  */
 #include "client/lib/routing.h"
 
@@ -19,12 +19,12 @@
 #include "client/lib/request_id.h"
 #include "client/lib/retry.h"
 
-#define SLOW_MS          100 /* a node that has answered no call for this long is probed */
+#define SLOW_MS          100 /* a node that completes no call for this long is probed */
 #define ALERT_MS         600
 #define DRAIN_TIMEOUT_MS 30000
 #define RECONNECT_MS     5000 /* longer than an election */
 #define AVOID_MS         2000
-/* A stream stays through the moment in which its node has not heard of a new leader yet. */
+/* Keeps a stream on a node that has briefly not yet learned of a new leader. */
 #define STREAM_GRACE_MS 150
 
 static bool has_lasted(const struct endpoint *endpoint, uint64_t since_ms, uint64_t ms)
@@ -62,19 +62,19 @@ bool routing_is_healthy(const struct endpoint *endpoint)
     return is_usable(endpoint) && !is_partitioned(endpoint);
 }
 
-/* The greater, the better. Each reason outweighs all that come after it. */
+/* Ranks an endpoint; higher is better. Each criterion takes precedence over all later ones. */
 static unsigned rank(const struct endpoint *endpoint, const struct call *call)
 {
     const struct node *node = &endpoint->node;
     const bool reasons[] = {
-        node->id != 0, /* it has shown that it is of our cluster */
+        node->id != 0, /* verified to belong to our cluster */
         !is_partitioned(endpoint),
         !node->is_learner,
         !is_avoided(endpoint),
         !endpoint->is_unlisted,
         node->is_leader && call_has(call, CALL_TO_LEADER),
         node->is_in_zone,
-        /* A follower would have to ask the leader. Streams and stale reads spread. */
+        /* A follower would have to contact the leader. Streams and stale reads are spread out. */
         node->is_leader && call_has(call, CALL_NEEDS_LEADER) && !call_has(call, CALL_STREAM),
     };
     unsigned sum = 0;
@@ -102,13 +102,13 @@ static struct endpoint *choose(const struct call *call)
 static const char *describe_problem(const struct endpoint *endpoint)
 {
     return endpoint->failures > 0                                   ? endpoint->failure
-           : endpoint->state == ENDPOINT_RESOLVING                  ? "the name is not resolved yet"
-           : !endpoint->node.is_probed || is_unresponsive(endpoint) ? "it does not answer"
-           : !connection_accepts_calls(endpoint)                    ? "it is stopping"
-           : endpoint->node.is_stuck                                ? "it has fallen behind"
-           : is_partitioned(endpoint)                               ? "it has no leader"
-           : !connection_has_capacity(endpoint) ? "it takes no more calls at a time"
-                                                : NULL;
+           : endpoint->state == ENDPOINT_RESOLVING                  ? "resolving the host name"
+           : !endpoint->node.is_probed || is_unresponsive(endpoint) ? "not responding"
+           : !connection_accepts_calls(endpoint)                    ? "shutting down"
+           : endpoint->node.is_stuck                                ? "lagging"
+           : is_partitioned(endpoint)                               ? "no leader"
+           : !connection_has_capacity(endpoint)                     ? "too many concurrent calls"
+                                                                    : NULL;
 }
 
 void routing_fail(struct call *call, enum strongroom_code code, const char *what)
@@ -123,7 +123,8 @@ void routing_fail(struct call *call, enum strongroom_code code, const char *what
                                      client->endpoints[i]->address.url, problem);
         }
     }
-    call_fail(call, code, "%s%s%s%s%s", what, client->login.is_awaited ? " before the login" : "",
+    call_fail(call, code, "%s%s%s%s%s", what,
+              client->login.is_awaited ? " while waiting for the login" : "",
               call->message[0] != 0 ? "; the last attempt: " : "", call->message, problems);
 }
 
@@ -167,7 +168,7 @@ static void send_to(struct endpoint *endpoint, struct call *call)
         request_id_make(call);
     }
     if (call->outcome_unknown && !retry_is_safe(call)) {
-        call_fail(call, STRONGROOM_OUTCOME_UNKNOWN, "an etcd knows no request ids");
+        call_fail(call, STRONGROOM_OUTCOME_UNKNOWN, "etcd does not support request IDs");
     } else {
         connection_send(endpoint, call);
     }
@@ -184,11 +185,10 @@ void routing_send(struct strongroom *client)
         if (client->replacement.is_replaced && !call_has(call, CALL_LOGIN)) {
             call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
         } else if (client->now_ms >= call->deadline_ms) {
-            routing_fail(call, STRONGROOM_TIMEOUT, "the deadline has passed");
+            routing_fail(call, STRONGROOM_TIMEOUT, "deadline exceeded");
         } else if (call->outcome_unknown && !retry_is_safe(call)) {
             call_fail(call, STRONGROOM_OUTCOME_UNKNOWN,
-                      "the cluster may no longer remember the request id, or it is of another "
-                      "certificate");
+                      "the request ID may have expired, or belongs to another certificate");
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
         } else if (needs_token && client->login.rejection[0] != 0) {
@@ -203,7 +203,7 @@ void routing_send(struct strongroom *client)
     }
 }
 
-/* ---- Leaving ---- */
+/* ---- Failover ---- */
 
 void routing_alert(struct strongroom *client)
 {
@@ -221,7 +221,7 @@ void routing_avoid(struct endpoint *endpoint)
 
 static bool can_fail_over(const struct endpoint *from, const struct call *call)
 {
-    /* Each move doubles its patience, so that a call which simply takes long gets through. */
+    /* Each failover doubles the timeout, so that a legitimately slow call eventually completes. */
     uint64_t timeout_ms =
         call->failovers == 0 ? 0 : (uint64_t)from->client->silence_ms << call->failovers;
     if (call_has(call, CALL_PROBE) || !retry_is_safe(call) ||
@@ -248,7 +248,7 @@ static void fail_over_calls(struct endpoint *from)
             !(is_avoided(to) && routing_is_healthy(from))) {
             call->failovers++;
             call->tries = 0;
-            retry_broken(call, problem != NULL ? problem : "it took too long");
+            retry_broken(call, problem != NULL ? problem : "the attempt timed out");
         }
     }
 }
@@ -263,8 +263,7 @@ bool routing_has_calls_except(struct endpoint *endpoint, unsigned traits)
     return false;
 }
 
-/* A configured address may be that of a load balancer, which leads a new connection to a ready
- * node. */
+/* A configured address may be a load balancer, which routes a new connection to a ready node. */
 static bool should_reconnect(const struct endpoint *endpoint)
 {
     const struct strongroom *client = endpoint->client;
@@ -298,11 +297,11 @@ static void check_endpoint(struct endpoint *endpoint)
         fail_over_calls(endpoint);
     }
     probe_tick(endpoint);
-    /* After GOAWAY there are no probes, and a stream would keep the connection for ever. */
+    /* After GOAWAY there are no probes, and a stream would keep the connection open forever. */
     if (!connection_accepts_calls(endpoint) &&
         (!routing_has_calls_except(endpoint, CALL_STREAM | CALL_PROBE) ||
          has_lasted(endpoint, node->quiet_since_ms, DRAIN_TIMEOUT_MS))) {
-        endpoint_fail(endpoint, "the node ended the connection");
+        endpoint_fail(endpoint, "the node closed the HTTP/2 session");
     } else if (should_reconnect(endpoint)) {
         endpoint_fail(endpoint, describe_problem(endpoint));
     }

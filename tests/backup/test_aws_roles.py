@@ -58,7 +58,7 @@ def test_an_instance_role_is_renewed_when_it_has_expired(tmp_path):
     assert outcome.status == "OK" and (seen[0], seen[-1]) == (("KEY0", "session-0"), ("KEY1", "session-1"))
 
 
-@pytest.mark.parametrize("token, status", [("pod-token\n", "OK"), ("another", "REFUSED"), ("two\nlines", "INVALID")])
+@pytest.mark.parametrize("token, status", [("pod-token\n", "OK"), ("another", "REJECTED"), ("two\nlines", "INVALID")])
 def test_container_credentials(tmp_path, token, status):
     def agent(method, path, query, body, headers):
         return (200, {}, credentials(1)) if (path, headers["Authorization"]) == ("/v1/credentials", "pod-token") else (403, {}, b"")

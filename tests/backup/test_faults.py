@@ -101,8 +101,8 @@ def test_an_error_that_came_too_late_for_the_number(s3, faults):
 
 @pytest.mark.parametrize("answer,status", [
     (error(507, "InsufficientStorage"), "NO_SPACE"), (error(403, "QuotaExceeded"), "NO_SPACE"),
-    (error(403, "RequestTimeTooSkewed"), "REFUSED"), (error(400, "ExpiredToken"), "REFUSED"),
-    (error(301, "PermanentRedirect"), "REFUSED"), (error(501, "NotImplemented"), "FORMAT")])
+    (error(403, "RequestTimeTooSkewed"), "REJECTED"), (error(400, "ExpiredToken"), "REJECTED"),
+    (error(301, "PermanentRedirect"), "REJECTED"), (error(501, "NotImplemented"), "FORMAT")])
 def test_errors_for_a_person(s3, faults, answer, status):
     faults.plan = lambda request: answer if is_part(1)(request) else None
     outcome = put_in_parts(s3)

@@ -42,7 +42,7 @@ def test_what_a_server_calls_its_region_is_not_repeated():
     def document(method, path, query, body):
         return 200, {}, f"<LocationConstraint>{EVIL}</LocationConstraint>".encode()
     outcome = run(header, "probe")
-    assert outcome.status == "REFUSED" and "lost" not in outcome.sentence
+    assert outcome.status == "REJECTED" and "lost" not in outcome.sentence
     outcome = run(document, "probe", region="eu-west-3", regions_allowed="eu-west-3")
     assert "lost" not in outcome.sentence
 
@@ -63,7 +63,7 @@ def test_a_refusal_says_why(code, number, reason):
         return number, {}, f"<Error><Code>{code}</Code><Region>eu-west-1</Region></Error>".encode()
     for arguments in (["probe"], ["head", "a"]):
         outcome = run(answer, *arguments)
-        assert outcome.status == "REFUSED"
+        assert outcome.status == "REJECTED"
         assert code in outcome.sentence and reason in outcome.sentence
         assert "clock is" not in outcome.sentence
 
@@ -80,7 +80,7 @@ def test_a_refusal_tells_how_far_clocks_differ():
 def test_a_bucket_that_does_not_say_where_it_is():
     bucket = Bucket(lambda method, query: 403 if query == "location=" else None)
     outcome = run(bucket.answer, "probe", region="eu-west-3", regions_allowed="eu-west-3")
-    assert outcome.status == "REFUSED"
+    assert outcome.status == "REJECTED"
     assert "does not say in which region" in outcome.sentence
     assert run(bucket.answer, "probe", region="eu-west-3").status == "OK"
 
@@ -115,7 +115,7 @@ def test_a_server_that_does_not_know_locks_does_not_keep_the_request_for_one(con
     def answer(method, path, query, body):
         return bucket.answer(method, path, "", body)
     outcome = run(answer, "put", "a", content, lock=1, retain_until_ms=4000000000000)
-    assert outcome.status == "REFUSED" and "the server does not know how" in outcome.sentence
+    assert outcome.status == "REJECTED" and "the server does not know how" in outcome.sentence
     assert bucket.objects == {}
 
 
@@ -123,7 +123,7 @@ def test_a_server_that_does_not_know_the_question_where_it_is():
     def answer(method, path, query, body):
         return 200, {}, b"<ListBucketResult><Name>bucket</Name></ListBucketResult>"
     outcome = run(answer, "probe", region="eu-west-3", regions_allowed="eu-west-3")
-    assert outcome.status == "REFUSED" and "does not say in which region" in outcome.sentence
+    assert outcome.status == "REJECTED" and "does not say in which region" in outcome.sentence
 
 
 def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
@@ -175,7 +175,7 @@ def test_what_cannot_be_locked_does_not_stay(content):
     """The retry of a shipment has another name: what stayed would fill the target."""
     bucket = Bucket(lambda method, query: 403 if "retention" in query else None)
     outcome = run(bucket.answer, "put", "a", content, lock=1, retain_until_ms=4000000000000)
-    assert outcome.status == "REFUSED" and "not locked" in outcome.sentence
+    assert outcome.status == "REJECTED" and "not locked" in outcome.sentence
     assert ("PUT", "") in bucket.seen and bucket.objects == {}
 
 
@@ -199,7 +199,7 @@ def test_who_may_not_remove_may_ship():
     assert run(bucket.answer, "probe-writing").status == "OK"
     assert len(bucket.objects) == 1
     bucket = Bucket(lambda method, query: 403 if method == "PUT" else None)
-    assert run(bucket.answer, "probe-writing").status == "REFUSED"
+    assert run(bucket.answer, "probe-writing").status == "REJECTED"
 
 
 def test_other_credentials_are_tried_when_one_attempt_is_all(tmp_path):

@@ -143,7 +143,7 @@ def test_lock(locked, mode):
         assert answer.headers["x-amz-object-lock-mode"] == (None, "GOVERNANCE", "COMPLIANCE")[mode]
         assert locked.run("head", name).objects[0].retain_until_ms == until_ms
         outcome = locked.run("remove", name)
-        assert outcome.status == "REFUSED" and "a lock holds it" in outcome.sentence
+        assert outcome.status == "REJECTED" and "a lock holds it" in outcome.sentence
         assert locked.stored(name) == noise(size)
 
 
@@ -158,7 +158,7 @@ def test_all_versions_are_removed(locked):
 
 def test_lock_without_a_bucket_for_it(s3, locked):
     outcome = s3.run("probe", lock=2)
-    assert outcome.status == "REFUSED" and "without object lock" in outcome.sentence
+    assert outcome.status == "REJECTED" and "without object lock" in outcome.sentence
     assert locked.run("probe", lock=2).status == "OK"
     outcome = s3.put("a", b"x", retain_until_ms=1)
     assert outcome.status == "INVALID" and s3.client.keys(s3.bucket) == []
@@ -178,12 +178,12 @@ aws_secret_access_key = {SECRET_KEY}
     path.chmod(0o600)
     assert s3.run("probe", environment={}, credentials_file=path,
                   profile="backup").status == "OK"
-    assert s3.run("probe", environment={}, credentials_file=path).status == "REFUSED"
+    assert s3.run("probe", environment={}, credentials_file=path).status == "REJECTED"
     assert s3.run("probe", environment={}, credentials_file=path,
                   profile="other").status == "NOT_FOUND"
     path.chmod(0o644)
     outcome = s3.run("probe", environment={}, credentials_file=path, profile="backup")
-    assert outcome.status == "REFUSED" and "chmod 0600" in outcome.sentence
+    assert outcome.status == "REJECTED" and "chmod 0600" in outcome.sentence
 
 
 def test_credentials_of_a_command(s3):
@@ -193,7 +193,7 @@ def test_credentials_of_a_command(s3):
     assert s3.run("probe", environment={},
                   credentials_command=f"cat {path}").status == "OK"
     outcome = s3.run("probe", environment={}, credentials_command=f"cat {path}; exit 3")
-    assert outcome.status == "REFUSED" and "exit code 3" in outcome.sentence
+    assert outcome.status == "REJECTED" and "exit code 3" in outcome.sentence
 
 
 def test_credentials_nowhere(s3):
@@ -205,7 +205,7 @@ def test_credentials_nowhere(s3):
     {"AWS_SECRET_ACCESS_KEY": "wrong"}, {"AWS_ACCESS_KEY_ID": "NOBODYKNOWSTHISONE"}])
 def test_wrong_credentials(s3, changed):
     outcome = s3.put("a", b"x", environment={**s3.environment, **changed}, replace=1)
-    assert outcome.status == "REFUSED"
+    assert outcome.status == "REJECTED"
     assert "does not fit" in outcome.sentence or "AccessDenied" in outcome.sentence
     assert outcome.requests <= 2  # once more without the ACL, if it does not say why
 
@@ -222,7 +222,7 @@ def test_session_token(s3, role):
     for token in (keys[2][:-8] + "AAAAAAAA", None):
         environment["AWS_SESSION_TOKEN"] = token or ""
         outcome = s3.get("a", environment=environment)[0]
-        assert outcome.status == "REFUSED", outcome.text
+        assert outcome.status == "REJECTED", outcome.text
         assert token is None or token not in outcome.text
 
 
@@ -230,7 +230,7 @@ def test_a_session_that_has_expired(s3, role):
     """Alone it is refused; a command that has a new one by then is asked again."""
     expired = session_environment(s3.ceph.expired_session(role))
     outcome = s3.put("a", b"x", environment=expired)
-    assert outcome.status == "REFUSED" and "AccessDenied" in outcome.sentence
+    assert outcome.status == "REJECTED" and "AccessDenied" in outcome.sentence
     assert outcome.requests == 2  # a HEAD does not say why
     assert expired["AWS_SESSION_TOKEN"] not in outcome.text
     good = session_environment(s3.client.assume_role(role))
@@ -248,9 +248,9 @@ def test_residency(s3):
     allowed = f"eu-west-9,{REGION}"
     assert s3.run("probe", regions_allowed=allowed).status == "OK"
     outcome = s3.run("probe", regions_allowed="eu-west-9")
-    assert outcome.status == "REFUSED" and outcome.requests == 0
+    assert outcome.status == "REJECTED" and outcome.requests == 0
     outcome = s3.run("probe", regions_allowed=allowed, region="eu-west-9")
-    assert outcome.status == "REFUSED" and "region" in outcome.sentence and REGION in outcome.sentence
+    assert outcome.status == "REJECTED" and "region" in outcome.sentence and REGION in outcome.sentence
 
 
 # ---- What is wrong from the beginning ----
@@ -264,7 +264,7 @@ def test_probe(s3):
 
 def test_a_certificate_of_somebody_else(s3):
     outcome = s3.run("probe", ca_file="/etc/ssl/certs/ca-certificates.crt")
-    assert outcome.status == "REFUSED" and "ca_file" in outcome.sentence
+    assert outcome.status == "REJECTED" and "ca_file" in outcome.sentence
     assert outcome.requests == 1
 
 

@@ -148,7 +148,7 @@ def test_bulk_import(env, tmp_path):
     assert list(zip(stored[::2], stored[1::2])) == records
 
 
-@pytest.mark.parametrize("line", ["no tab", "\tno key", pytest.param(40000 * "k" + "\tv", id="long key")])
+@pytest.mark.parametrize("line", ["missing tab", "\tno key", pytest.param(40000 * "k" + "\tv", id="long key")])
 def test_bulk_import_names_a_bad_line(env, line):
     done = run(EXAMPLES / "bulk-import", "/dev/stdin", input=f"good\t1\n{line}\n", env=env, code=1)
     assert "line 2: " in done.stderr and done.stdout == "1 records imported\n"

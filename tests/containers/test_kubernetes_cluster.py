@@ -53,7 +53,7 @@ def test_each_member_has_its_zone_and_only_its_key(kube):
         "n1": "node-a", "n2": "node-b", "n3": "node-c"}
     seen = kube.run("kubectl exec records-n2-0 -- sh -c 'cat /etc/strongroom/*'")
     assert [name for name in pods(kube) if kube.run(f"cat records/{name}/master.key") in seen] == ["n2"]
-    assert "cannot lock" not in kube.run("kubectl logs records-n2-0")
+    assert "failed to lock" not in kube.run("kubectl logs records-n2-0")
 
 
 def test_clients_and_prometheus_use_the_name_of_the_service(kube):

@@ -89,7 +89,7 @@ def test_sandbox_credential_and_journal(site):
     assert node.unit("ActiveState") == "failed"  # and not about to restart
     node.run(f"mv {KEY} key; strongroom keygen --out {KEY}; ! systemctl start strongroom; mv key {KEY}")
     node.run("systemctl reset-failed; systemctl restart strongroom; journalctl --sync")
-    assert "cannot lock" not in node.run("journalctl -t strongroomd")
+    assert "failed to lock" not in node.run("journalctl -t strongroomd")
     grave = node.run("journalctl -t strongroomd -p crit")
     assert "cannot start" in grave and "level=info" not in grave
 

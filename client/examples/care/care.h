@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A care-record service over HTTP. It keeps nothing itself, so any number of them can run.
+ * Declares a care-record HTTP service. It is stateless, so any number of instances can run.
  *
- *     POST /people/ID/notes    {"carer": "", "text": ""} appends a visit note
- *     PUT  /people/ID/plan/N   the same body makes version N of the care plan; 409: it exists
- *     GET  /people/ID          the plan and the notes; with ?at=MS as they were, in ms since 1970
- *     GET  /people/ID/changes  server-sent events; with ?after=REVISION all since that read
- *     GET  /?ID                a page that shows the record as it changes
+ *      POST /people/ID/notes    {"carer": "", "text": ""} appends a visit note
+ *      PUT  /people/ID/plan/N   the same body creates version N of the care plan; 409: it exists
+ *      GET  /people/ID          the plan and the notes; with ?at=MS as of that time (ms since 1970)
+ *      GET  /people/ID/changes  server-sent events; with ?after=REVISION all since that read
+ *      GET  /?ID                a page that shows the record as it changes
  *
- * It listens on the loopback address, and does not ask who calls. A real service has to.
+ * It listens on the loopback address and does not authenticate callers. A real service must.
  *
- * The keys are "care/ID/notes/NUMBER" and "care/ID/plan/NUMBER". Each value is an entry: the body,
- * and "at", the time by this service's clock. Nothing is overwritten. So the past can be read for
- * as long as the record is kept, while old revisions of a key end with the next compaction.
+ * The keys are "care/ID/notes/NUMBER" and "care/ID/plan/NUMBER". Each value is an entry: the body
+ * plus "at", a timestamp from this service's clock. Nothing is overwritten, so history stays
+ * readable as long as the record exists, whereas compaction removes old revisions of a key.
  *
- * Each connection has a thread, and all share one client. All functions here wait for the cluster.
+ * Each connection has a thread, and all share one client. All functions block on the cluster.
  */
 #ifndef CARE_H
 #define CARE_H
@@ -32,23 +32,23 @@ struct person {
 
 struct reply {
     unsigned status;
-    struct MHD_Response *response; /* the receiver destroys it; NULL: no memory */
+    struct MHD_Response *response; /* the receiver destroys it; NULL: out of memory */
 };
 
 /* ---- records.c ---- */
 
 /* Append @entry to the visit notes. */
 struct reply add_note(const struct person *person, const char *entry);
-/* Make @entry the plan's @version, if the one before is still the newest. */
+/* Stores @entry as the plan's @version, if the previous version is still the newest. */
 struct reply revise_plan(const struct person *person, int64_t version, const char *entry);
-/* The record, without what was written after @at_ms. */
+/* Reads the record as of @at_ms. */
 struct reply read_record(const struct person *person, int64_t at_ms);
-/* The entry in @record, with its "kind" and "number". The caller owns it. NULL: it has none. */
+/* Returns the entry in @record with its "kind" and "number", or NULL. The caller owns it. */
 json_t *entry_of(const struct strongroom_record *record);
 
 /* ---- changes.c ---- */
 
-/* An endless reply with the entries from @revision on; 0: from now on. */
+/* Returns a streaming reply with the entries from @revision on (0: from now on). */
 struct reply follow_changes(const struct person *person, int64_t revision);
 
 /* ---- page.c ---- */
@@ -57,11 +57,11 @@ extern const char page[];
 
 /* ---- main.c ---- */
 
-/* A reply with @body, which it takes over. */
+/* Builds a JSON reply. Takes ownership of @body. */
 struct reply reply_json(unsigned status, json_t *body);
-/* A reply that says what is wrong. */
+/* Builds an error reply. */
 struct reply reply_error(unsigned status, const char *message);
-/* The reply to a call that has failed with @result. */
+/* Builds the reply for a library call that failed with @result. */
 struct reply reply_failure(const struct strongroom_result *result);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Pushes changes to a page: a watch becomes server-sent events. The id of an event is its revision.
- * A browser that connects again sends the last one, to any instance, and misses nothing.
+ * Streams a watch to the page as server-sent events. An event's ID is its revision, so a browser
+ * can reconnect to any instance without missing an event.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 
 #include "care.h"
 
-#define QUIET_MS_MAX 15000 /* only a write tells us that a browser has gone */
+#define QUIET_MS_MAX 15000 /* only a write detects a disconnected browser */
 
 struct event_stream {
     struct strongroom_stream *watch;
@@ -31,7 +31,7 @@ static void print_event(FILE *out, const struct strongroom_record *record)
     }
 }
 
-/* Wait for more text. False: no memory. */
+/* Waits for more events. Returns false if out of memory. */
 static bool refill(struct event_stream *event_stream)
 {
     free(event_stream->text);

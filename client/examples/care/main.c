@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * care-service PORT: the HTTP side of the service that care.h describes. Port 0 is a free one.
+ * Implements the HTTP server described in care.h. Usage: care-service PORT (0 picks a free port).
  */
 #include <netinet/in.h>
 #include <signal.h>
@@ -15,7 +15,7 @@
 #define IDLE_SECONDS_MAX 60
 
 struct body {
-    size_t size; /* as it was sent, which may be more than fits */
+    size_t size; /* bytes received, which may exceed the buffer */
     char data[65536];
 };
 
@@ -50,7 +50,7 @@ struct reply reply_error(unsigned status, const char *message)
 
 struct reply reply_failure(const struct strongroom_result *result)
 {
-    /* These texts have no key and no value in them, so they may be logged. */
+    /* These messages contain no keys or values, so they are safe to log. */
     fprintf(stderr, "care-service: %s: %s; %s\n", result->endpoint, result->message, result->hint);
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN || result->code == STRONGROOM_RESPONSE_LOST) {
         return reply_error(MHD_HTTP_GATEWAY_TIMEOUT, "it may have been saved: read the record");
@@ -60,14 +60,14 @@ struct reply reply_failure(const struct strongroom_result *result)
 
 /* ---- Requests ---- */
 
-/* -1: @text is no number of up to 18 digits. */
+/* Parses a number of up to 18 digits. Returns -1 if @text is invalid. */
 static int64_t number_of(const char *text)
 {
     size_t digits = strspn(text, "0123456789");
     return digits >= 1 && digits <= 18 && text[digits] == 0 ? strtoll(text, NULL, 10) : -1;
 }
 
-/* The entry for @body, which the caller frees. NULL: @body is not as it should be. */
+/* Builds the entry for @body; the caller frees it. Returns NULL if @body is invalid. */
 static char *make_entry(const struct body *body)
 {
     struct timespec now;
@@ -110,8 +110,9 @@ static struct reply route_read(const struct person *person, struct MHD_Connectio
     if (*path == 0) {
         const char *at = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "at");
         int64_t at_ms = at != NULL ? number_of(at) : INT64_MAX;
-        return at_ms >= 0 ? read_record(person, at_ms)
-                          : reply_error(MHD_HTTP_BAD_REQUEST, "at: say milliseconds since 1970");
+        return at_ms >= 0
+                   ? read_record(person, at_ms)
+                   : reply_error(MHD_HTTP_BAD_REQUEST, "at: expected milliseconds since 1970");
     }
     if (strcmp(path, "/changes") != 0) {
         return reply_error(MHD_HTTP_NOT_FOUND, "no such path");
@@ -121,7 +122,7 @@ static struct reply route_read(const struct person *person, struct MHD_Connectio
         seen = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "after");
     }
     if (seen != NULL && number_of(seen) < 0) {
-        return reply_error(MHD_HTTP_BAD_REQUEST, "after: say a revision");
+        return reply_error(MHD_HTTP_BAD_REQUEST, "after: expected a revision");
     }
     return follow_changes(person, seen != NULL ? number_of(seen) + 1 : 0);
 }
@@ -133,10 +134,11 @@ static struct reply route(struct strongroom *client, struct MHD_Connection *conn
     if (is_get && strcmp(url, "/") == 0) {
         return reply_text(MHD_HTTP_OK, "text/html", page);
     }
-    char id[65]; /* it has no slash, so nobody's prefix lies below another's */
+    char id[65]; /* contains no slash, so prefixes cannot nest */
     int end = 0;
     if (sscanf(url, "/people/%64[a-z0-9-]%n", id, &end) != 1) {
-        return reply_error(MHD_HTTP_NOT_FOUND, "name a person by 1 to 64 of a-z, 0-9 and '-'");
+        return reply_error(MHD_HTTP_NOT_FOUND,
+                           "a person ID is 1 to 64 characters of a-z, 0-9, and '-'");
     }
     struct person person = {.client = client};
     snprintf(person.prefix, sizeof(person.prefix), "care/%s/", id);
@@ -144,7 +146,7 @@ static struct reply route(struct strongroom *client, struct MHD_Connection *conn
                   : route_write(&person, method, url + end, body);
 }
 
-/* libmicrohttpd calls this for the headers, for each piece of the body, and at its end. */
+/* Called by libmicrohttpd for the headers, for each chunk of the body, and at its end. */
 static enum MHD_Result on_request(void *client, struct MHD_Connection *connection, const char *url,
                                   const char *method, const char *version, const char *chunk,
                                   size_t *chunk_size, void **state)
@@ -182,7 +184,7 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **st
 
 /* ---- The process ---- */
 
-/* Serve until one of @stop comes. Returns the exit code. */
+/* Serves until a signal in @stop arrives. Returns the exit code. */
 static int serve(struct strongroom *client, uint16_t port, const sigset_t *stop)
 {
     struct sockaddr_in address = {
@@ -193,7 +195,7 @@ static int serve(struct strongroom *client, uint16_t port, const sigset_t *stop)
         MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
         IDLE_SECONDS_MAX, MHD_OPTION_END);
     if (server == NULL) {
-        fprintf(stderr, "care-service: cannot listen on port %d; take another\n", port);
+        fprintf(stderr, "care-service: cannot listen on port %d; use another port\n", port);
         return 1;
     }
     printf("http://127.0.0.1:%d\n", MHD_get_daemon_info(server, MHD_DAEMON_INFO_BIND_PORT)->port);

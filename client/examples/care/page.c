@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The page. It reads the record, and follows the changes after the revision of that read. So it
- * shows each entry once, also one that is written in between.
+ * Defines the web page. It reads the record and then follows changes after that read's revision, so
+ * each entry is shown exactly once, even one written in between.
  */
 #include "care.h"
 

@@ -17,8 +17,8 @@ struct reply add_note(const struct person *person, const char *entry)
     strongroom_journal_append(person->client, strongroom_text(journal), strongroom_text(entry),
                               NULL, &result);
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
-        /* "Gave 5 mg" must not be there twice. A repeat finds out: OK, or TIMEOUT if the note was
-         * not saved. After any other code we know no more than before. */
+        /* "Gave 5 mg" must not be recorded twice. Repeating the request ID resolves the outcome:
+         * OK, or TIMEOUT if the note was not saved. Any other code leaves it unknown. */
         const struct strongroom_options again = {.repeat = &result->request_id};
         const struct strongroom_result *found;
         strongroom_journal_append(person->client, strongroom_text(journal), strongroom_text(entry),
@@ -42,8 +42,9 @@ static struct strongroom_bytes plan_key(const struct person *person, int64_t ver
     return strongroom_text(key);
 }
 
-/* Two carers have read version 4, and both send a version 5. One wins. The other is told so, and
- * does not overwrite what she has never seen. Nobody holds a lock while she types. */
+/* Uses optimistic concurrency. If two carers read version 4 and both send version 5, one succeeds
+ * and the other gets a conflict instead of overwriting an unseen plan. No lock is held during
+ * editing. */
 struct reply revise_plan(const struct person *person, int64_t version, const char *entry)
 {
     char buffers[2][KEY_BYTES];
@@ -99,7 +100,7 @@ static void add_entry(json_t *record, json_t *entry, int64_t at_ms)
     }
 }
 
-/* All pages of a range are of one revision, so plan and notes fit together. */
+/* All pages of a range are read at one revision, so the plan and notes are consistent. */
 struct reply read_record(const struct person *person, int64_t at_ms)
 {
     const struct strongroom_options all = {.flags = STRONGROOM_PREFIX};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A cache is a tree of records, and a chore that fills it from a range and then follows a watch.
- * Whenever it may have missed something, it begins anew, and readers wait meanwhile.
+ * Implements the cache: a tree of records that a background call loads from a range and keeps
+ * current with a watch. If it may have missed an event, it reloads while readers wait.
  */
 #include <search.h>
 #include <stdio.h>
@@ -10,23 +10,23 @@
 #include "client/lib/api/stream.h"
 
 #define DEFAULT_BYTES ((size_t)64 << 20)
-#define PAUSE_MS      100 /* before it begins anew */
-#define RECHECK_MS    10  /* for a reader: nothing tells it that the watch has a node again */
+#define PAUSE_MS      100 /* before a reload */
+#define RECHECK_MS    10  /* readers poll, because a watch does not signal that it reconnected */
 
 struct strongroom_cache {
     struct strongroom *client;
     size_t references; /* the user's, and one for each reader */
     struct call *background;
     struct strongroom_stream *stream;
-    void *tree; /* of struct strongroom_record, each with its bytes behind it */
+    void *tree; /* of struct strongroom_record, each followed by its bytes */
     size_t count;
     size_t bytes;
     size_t bytes_max;
-    int64_t revision; /* 0: the tree is not whole */
+    int64_t revision; /* 0: the tree is incomplete */
     struct sr_list readers;
     enum strongroom_code end;
     char message[CALL_MESSAGE_BYTES];
-    struct strongroom_bytes prefix; /* its bytes are behind the cache */
+    struct strongroom_bytes prefix; /* its bytes follow this struct */
 };
 
 struct cache_read {
@@ -85,7 +85,7 @@ static void apply_change(struct call *background, const struct strongroom_record
         return;
     }
     if (cache->bytes + size_of(record) > cache->bytes_max) {
-        call_fail(background, STRONGROOM_LIMIT, "the records take more than the cache's %zu bytes",
+        call_fail(background, STRONGROOM_LIMIT, "the records exceed the cache limit of %zu bytes",
                   cache->bytes_max);
         return;
     }
@@ -109,7 +109,7 @@ static void clear_cache(struct strongroom_cache *cache)
     cache->revision = 0;
 }
 
-/* ---- The chore ---- */
+/* ---- Loading and watching ---- */
 
 static call_step load_cache;
 
@@ -200,7 +200,7 @@ static void end_read(struct call *call)
     release_cache(((struct cache_read *)call->task)->cache);
 }
 
-/* The records of a cluster that is being replaced may never have existed in its successor. */
+/* Stale reads are not allowed during a replacement: the new cluster may never have had the data. */
 static bool may_be_stale(const struct call *call, const struct strongroom_cache *cache)
 {
     const struct replacement *replacement = &call->client->replacement;
@@ -228,7 +228,7 @@ static void try_read(struct call *call)
     if (call->is_opening) {
         call->result.count = (int64_t)cache->count;
     } else if (record == NULL) {
-        call_fail(call, STRONGROOM_NOT_FOUND, "there is no such key");
+        call_fail(call, STRONGROOM_NOT_FOUND, "key not found");
     } else {
         call->result.records = copy_record(call_alloc(call, &call->arena, size_of(record)), record);
         call->result.record_count = call_is_ok(call);
@@ -254,7 +254,7 @@ static struct strongroom_cache *new_cache(struct call *call, struct strongroom_b
 {
     struct strongroom *client = call->client;
     if (prefix.data == NULL || prefix.size > STRONGROOM_KEY_MAX) {
-        call_fail(call, STRONGROOM_INVALID, "prefix: it is NULL, or longer than a key");
+        call_fail(call, STRONGROOM_INVALID, "prefix is NULL or longer than the maximum key size");
         return NULL;
     }
     struct strongroom_cache *cache = sr_try_alloc(sizeof(*cache) + prefix.size);
@@ -306,7 +306,7 @@ enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
     }
     if (key.size == 0 || key.size < cache->prefix.size ||
         memcmp(key.data, cache->prefix.data, cache->prefix.size) != 0) {
-        call_fail(call, STRONGROOM_INVALID, "key: it is not below the prefix of the cache");
+        call_fail(call, STRONGROOM_INVALID, "key does not start with the cache's prefix");
     } else {
         begin_read(call, cache, key, options->revision);
     }

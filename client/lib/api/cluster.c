@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The members and the status, for the user.
+ * Implements strongroom_get_members and strongroom_get_status.
  */
 #include "client/lib/probe.h"
 #include "proto/strongroom.pb-c.h"
@@ -66,7 +66,7 @@ static void on_node_status(struct call *call)
 {
     const Etcdserverpb__StatusResponse *response = call->response;
     if (call_is_ok(call) && response->header == NULL) {
-        call_fail(call, STRONGROOM_PROTOCOL, "the answer has no header");
+        call_fail(call, STRONGROOM_PROTOCOL, "the response has no header");
         return;
     }
     struct strongroom_status *status =

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * get, put and delete. A fence makes a transaction of an operation: it runs if the key of the lock
- * is still the one that was made at the revision of the token.
+ * Implements get, put, and delete. A fenced operation is wrapped in a transaction that succeeds
+ * only if the lock key's create revision still equals the fencing token.
  */
 #include "client/lib/api/kv.h"
 
@@ -38,7 +38,7 @@ struct strongroom_bytes kv_key_below(struct call *call, struct strongroom_bytes 
 {
     size_t max = STRONGROOM_KEY_MAX - 1 - strlen(tail);
     if (name.size == 0 || name.size > max) {
-        call_fail(call, STRONGROOM_INVALID, "name: it must have 1 to %zu bytes", max);
+        call_fail(call, STRONGROOM_INVALID, "name must have 1 to %zu bytes", max);
         return (struct strongroom_bytes){0};
     }
     size_t size = name.size + 1 + strlen(tail);
@@ -63,7 +63,7 @@ void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, ca
         call_send(call, methods[op->request_case], traits, (ProtobufCMessage *)op->request_range,
                   then);
     } else if (fence->token <= 0 || fence->key_size == 0 || fence->key_size > sizeof(fence->key)) {
-        call_fail(call, STRONGROOM_INVALID, "options.fence: it is no lock that was acquired");
+        call_fail(call, STRONGROOM_INVALID, "options.fence is not an acquired lock");
     } else {
         struct operation fenced;
         Etcdserverpb__Compare held;
@@ -76,7 +76,7 @@ void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, ca
     }
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 struct strongroom_record kv_record(const Mvccpb__KeyValue *kv)
 {
@@ -113,7 +113,7 @@ static bool is_response_to(const ProtobufCMessage *message, const struct method 
     return message != NULL && message->descriptor == method->response;
 }
 
-/* Returns the header of @message, which is the answer to one get, put or delete. */
+/* Converts @message, the response to one get, put, or delete, and returns its header. */
 static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, const void *message,
                                                             struct strongroom_response *ret)
 {
@@ -136,7 +136,7 @@ static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, c
                                             delete->n_prev_kvs, delete->deleted, false};
         return delete->header;
     }
-    call_fail(call, STRONGROOM_PROTOCOL, "the answer does not fit the transaction");
+    call_fail(call, STRONGROOM_PROTOCOL, "the response does not match the transaction");
     return NULL;
 }
 
@@ -195,7 +195,7 @@ static void on_one_key(struct call *call)
 {
     if (kv_read_response(call) && call->result.record_count == 0 &&
         (call->result.count == 0 || (call->flags & STRONGROOM_COUNT_ONLY) == 0)) {
-        call_fail(call, STRONGROOM_NOT_FOUND, "there is no such key");
+        call_fail(call, STRONGROOM_NOT_FOUND, "key not found");
     }
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A grant has no request id. If it is sent twice, the first lease stays empty and expires. In
- * return we know when the lease that we got began, and the same code works against an etcd.
+ * Implements the lease calls. A grant has no request ID: if it is sent twice, the first lease stays
+ * empty and expires. In return, the client knows when its lease started, and the same code works
+ * against etcd.
  */
 #include "client/lib/api/lease.h"
 
@@ -9,7 +10,7 @@
 #include "proto/lease.pb-c.h"
 
 #define ABANDON_MS    10000
-#define ABANDONED_MAX 16384 /* beyond, they are left to expire */
+#define ABANDONED_MAX 16384 /* further leases are left to expire */
 
 static const struct method method_grant = {"/etcdserverpb.Lease/LeaseGrant",
                                            &etcdserverpb__lease_grant_response__descriptor};
@@ -30,7 +31,7 @@ void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then)
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = ttl_seconds;
     if (ttl_seconds < 1) {
-        call_fail(call, STRONGROOM_INVALID, "ttl_seconds: it must be 1 or more");
+        call_fail(call, STRONGROOM_INVALID, "ttl_seconds must be at least 1");
     } else {
         call_send(call, &method_grant, CALL_LEASED_WRITE, &request.base, then);
     }
@@ -40,7 +41,7 @@ bool lease_read_grant(struct call *call)
 {
     const Etcdserverpb__LeaseGrantResponse *response = call->response;
     if (call_is_ok(call) && (response->id == 0 || response->ttl < 1)) {
-        call_fail(call, STRONGROOM_PROTOCOL, "the answer has no lease");
+        call_fail(call, STRONGROOM_PROTOCOL, "the response has no lease");
     }
     if (!call_is_ok(call)) {
         return false;
@@ -78,7 +79,7 @@ static void end_renewal(struct call *call)
     sr_free(call->task);
 }
 
-/* Stop the keeper of @lease, and let no renewal that is on its way start another. */
+/* Stops the keepalive of @lease and prevents in-flight renewals from starting another. */
 static void stop_renewing(struct strongroom *client, int64_t lease)
 {
     keepalive_stop(client, lease);
@@ -165,7 +166,7 @@ static void on_time_to_live(struct call *call)
 {
     const Etcdserverpb__LeaseTimeToLiveResponse *response = call->response;
     if (call_is_ok(call) && response->ttl < 0) {
-        call_fail(call, STRONGROOM_NOT_FOUND, "there is no such lease");
+        call_fail(call, STRONGROOM_NOT_FOUND, "lease not found");
     }
     struct strongroom_record *records =
         call_is_ok(call) ? call_alloc(call, &call->arena, response->n_keys * sizeof(*records))

@@ -7,10 +7,9 @@
 
 #include "client/lib/keepalive.h"
 
-/* Ask for a lease. @then begins with lease_read_grant. */
+/* Requests a lease. @then must first call lease_read_grant. */
 void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then);
-/* Put the lease into the result, and keep it alive unless NO_RENEWAL. False: the call has failed.
- */
+/* Stores the lease in the result and keeps it alive unless NO_RENEWAL. Returns false on failure. */
 bool lease_read_grant(struct call *call);
 /* Stop keeping @lease alive, and try to revoke it in the background. */
 void lease_abandon(struct strongroom *client, int64_t lease);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Locks and elections are one queue: each candidate puts a key below the name, with its lease, and
- * the oldest key holds. Each watches only the key before its own, so that a release wakes one of
- * them.
+ * Implements locks and elections as a queue. Each candidate puts a key with its lease under the
+ * name, and the oldest key holds the lock. Each candidate watches only its predecessor, so a
+ * release wakes one waiter.
  *
- *   grant ──► put our key ──► look who is before us ──nobody──► held
- *                                  ▲         └──► watch that key ──┐
- *                                  └───────────────────────────────┘
+ *    grant ──► put our key ──► read the predecessor ──none──► held
+ *                                   ▲         └──► watch that key ──┐
+ *                                   └───────────────────────────────┘
  *
- * The server's Lock service would do the same. But it gives up our place when its node fails.
+ * The server's Lock service does the same, but loses the queue position if its node fails.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,10 +18,10 @@
 #include "client/lib/api/stream.h"
 
 #define LEASE_DIGITS "0123456789abcdef" /* as many as the longest id has */
-/* A deadline can fall into the read between two watches. */
+/* Tolerance for a deadline that expires during the read between two watches. */
 #define RECENT_MS 500
 
-/* The task of a candidate, or of an observer. */
+/* The state of a candidate or an observer. */
 struct queue {
     struct strongroom_bytes prefix;
     struct key_range keys;
@@ -78,7 +78,7 @@ static void on_change(struct call *call)
     }
 }
 
-/* Wait for the key that @call has just read to change. If it has read none, for any key. */
+/* Waits for a change to the key that @call has just read, or to any key if it read none. */
 static void await_change(struct call *call)
 {
     struct queue *queue = call->task;
@@ -91,7 +91,7 @@ static void await_change(struct call *call)
     }
 }
 
-/* Read the oldest key, or the youngest one that is older than @before. */
+/* Reads the oldest key or, if @before > 0, the newest key created before that revision. */
 static void read_by_age(struct call *call, int64_t before, call_step *then)
 {
     struct operation get;
@@ -115,20 +115,20 @@ static void on_predecessor(struct call *call)
     int64_t left_ms = keepalive_left_ms(call->client, queue->lock.lease);
     queue->blocked_ms = call->result.record_count > 0 ? call->client->now_ms : 0;
     if (!call_is_ok(call) || left_ms == 0) {
-        call_fail(call, STRONGROOM_EXPIRED, "our place in the queue has ended with its lease");
+        call_fail(call, STRONGROOM_EXPIRED, "the lease expired while waiting for the lock");
     } else if (call->result.record_count == 0) {
         call->result = (struct strongroom_result){
             .revision = call->result.revision, .lease = queue->lock.lease, .lock = &queue->lock};
     } else if (call->result.records[0].lease == 0) {
         call->result.hint = "choose a name with no records below it, such as locks/NAME";
         call_fail(call, STRONGROOM_INVALID,
-                  "name: there is a record below it, which would block the lock forever");
+                  "name has a record below it, which would block the lock forever");
     } else if ((call->flags & STRONGROOM_TRY) != 0) {
         call->result.hint = "try again later, or wait for it";
-        call_fail(call, STRONGROOM_UNAVAILABLE, "somebody else holds the lock");
+        call_fail(call, STRONGROOM_UNAVAILABLE, "the lock is held by another client");
     } else {
         await_change(call);
-        /* Look again when our lease would end, unless it is renewed. */
+        /* Check again when the lease would expire without a renewal. */
         call->wake_ms = call->client->now_ms + (uint64_t)left_ms;
     }
 }
@@ -150,7 +150,7 @@ static void on_joined(struct call *call)
     bool existed = result->response_count == 1 && result->responses[0].record_count == 1;
     queue->lock.token =
         existed ? result->responses[0].records[0].create_revision : result->revision;
-    call->fence = &queue->lock; /* each look also checks that our key is still there */
+    call->fence = &queue->lock; /* each read also verifies that our key still exists */
     check_predecessor(call);
 }
 
@@ -237,7 +237,7 @@ static void on_leader(struct call *call)
         return;
     }
     if (queue->seen < 0) {
-        call_fail(call, STRONGROOM_NOT_FOUND, "nobody leads");
+        call_fail(call, STRONGROOM_NOT_FOUND, "the election has no leader");
     } else {
         await_change(call);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * In etcd's API an end of one zero byte means "no end", and there is no empty key.
+ * Builds KV requests. In etcd's API, a range end of one zero byte means unbounded, and keys cannot
+ * be empty.
  */
 #include "client/lib/api/operation.h"
 
@@ -23,12 +24,12 @@ const char *key_range_validate(struct strongroom_bytes key,
 {
     int ends = ((options->flags & STRONGROOM_PREFIX) != 0) +
                ((options->flags & STRONGROOM_FROM_KEY) != 0) + (options->end.size > 0);
-    return ends > 1 ? "options: PREFIX, FROM_KEY and end exclude each other"
-           /* A prefix that is NULL by mistake must not stand for all keys. */
-           : key.data == NULL           ? "key: it is NULL"
-           : key.size == 0 && ends == 0 ? "key: it is empty"
-           : options->revision < 0      ? "options.revision: it is negative"
-           : options->limit < 0         ? "options.limit: it is negative"
+    return ends > 1 ? "options PREFIX, FROM_KEY, and end are mutually exclusive"
+           /* An accidentally NULL prefix must not match all keys. */
+           : key.data == NULL           ? "key is NULL"
+           : key.size == 0 && ends == 0 ? "key is empty"
+           : options->revision < 0      ? "options.revision is negative"
+           : options->limit < 0         ? "options.limit is negative"
                                         : NULL;
 }
 
@@ -110,7 +111,7 @@ const char *operation_delete_validate(const struct strongroom_options *options)
 {
     bool is_narrowed = options != NULL && (options->limit != 0 || options->revision != 0 ||
                                            (options->flags & STRONGROOM_COUNT_ONLY) != 0);
-    return is_narrowed ? "options: a delete has no limit, revision or COUNT_ONLY" : NULL;
+    return is_narrowed ? "options limit, revision, and COUNT_ONLY do not apply to a delete" : NULL;
 }
 
 Etcdserverpb__RequestOp *operation_if(struct operation *operation,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes the messages of etcd's KV service from keys and options. They point to the bytes that they
- * are given, and into themselves: do not move them. Nothing here needs the mutex.
+ * Builds etcd KV requests from keys and options. The messages point to the caller's bytes and into
+ * themselves, so they must not be moved. These functions do not need the mutex.
  */
 #ifndef SR_CLIENT_LIB_API_OPERATION_H
 #define SR_CLIENT_LIB_API_OPERATION_H
@@ -20,7 +20,7 @@ struct operation {
     };
 };
 
-/* A key, or with `end` a range, as etcd spells it. */
+/* A key or, with `end`, a range in etcd's representation. */
 struct key_range {
     ProtobufCBinaryData key;
     ProtobufCBinaryData end;
@@ -39,10 +39,10 @@ static inline struct strongroom_bytes bytes_of(ProtobufCBinaryData binary)
 
 /* Copy @bytes into @arena. False: no memory. */
 bool binary_copy(struct sr_arena *arena, struct strongroom_bytes bytes, ProtobufCBinaryData *ret);
-/* What is wrong with @key and @options, or NULL. */
+/* Validates @key and @options. Returns an error message, or NULL. */
 const char *key_range_validate(struct strongroom_bytes key,
                                const struct strongroom_options *options);
-/* The keys that they name, copied into @arena. False: no memory. */
+/* Copies the range that @key and @options select into @arena. False: out of memory. */
 bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
                     const struct strongroom_options *options, struct key_range *ret);
 
@@ -54,7 +54,7 @@ Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBin
                                        const struct strongroom_options *options);
 Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct key_range range,
                                           const struct strongroom_options *options);
-/* What in @options looks as if it made a delete smaller, and does not. NULL: nothing. */
+/* Rejects options that appear to narrow a delete but would not. Returns a message, or NULL. */
 const char *operation_delete_validate(const struct strongroom_options *options);
 /* A transaction without an else. */
 Etcdserverpb__RequestOp *operation_if(struct operation *operation,

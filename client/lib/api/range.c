@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A range as a stream. The first page fixes the revision. The rest comes by RangeStream where the
- * server has it, since for each page of a Range a server counts all keys that are left.
+ * Reads a range as a stream. The first page fixes the revision. The rest uses RangeStream if the
+ * server supports it, because for each Range page the server counts all remaining keys.
  */
 #include "client/lib/api/stream.h"
 
 #include <string.h>
 
-#define PAGE_RECORDS 128 /* of the largest values, these still fit into an answer */
+#define PAGE_RECORDS 128 /* this many maximum-size values fit in one response */
 
 static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream",
                                                   &etcdserverpb__range_stream_response__descriptor};
 
 struct range {
     struct strongroom_stream stream;
-    struct operation next_page; /* asks for the next page */
+    struct operation next_page; /* the request for the next page */
     size_t key_capacity;        /* of its key */
     int64_t left;               /* records */
     bool has_started;
@@ -34,7 +34,7 @@ static void request_next_page(struct strongroom_stream *stream, struct call *rpc
               &request.base, stream_on_end);
 }
 
-/* The rest begins with @last and a zero byte. */
+/* Makes the next page start at @last followed by a zero byte. */
 static bool advance_past(struct range *range, struct call *reader, ProtobufCBinaryData last)
 {
     ProtobufCBinaryData *key = &range->next_page.get.key;
@@ -113,7 +113,7 @@ static bool range_should_resume(struct strongroom_stream *stream, const struct c
         range->may_stream = false;
         return true;
     }
-    /* A stale read may have gone on to a node that is behind. */
+    /* A stale read may have failed over to a lagging node. */
     return call_is_ok(rpc) || rpc->is_broken ||
            (range->has_started && sr_api_error_of_text(rpc->message) == SR_API_FUTURE_REVISION);
 }
@@ -125,7 +125,7 @@ struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes k
                                             range_should_resume};
     if ((options->flags & (STRONGROOM_DESCENDING | STRONGROOM_COUNT_ONLY)) != 0) {
         call_fail(call, STRONGROOM_INVALID,
-                  "options: DESCENDING and COUNT_ONLY are for strongroom_get");
+                  "options DESCENDING and COUNT_ONLY apply only to strongroom_get");
         return NULL;
     }
     struct key_range keys;

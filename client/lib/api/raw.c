@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Calls whose messages the user packs and unpacks.
+ * Implements raw calls, whose protobuf messages the application packs and unpacks.
  */
 #include <nghttp2/nghttp2.h>
 #include <string.h>
@@ -20,7 +20,7 @@ static const char *copy_path(struct call *call, struct sr_arena *arena, const ch
 {
     if (path == NULL || *path != '/' || strlen(path) > PATH_BYTES_MAX ||
         !nghttp2_check_path((const uint8_t *)path, strlen(path))) {
-        call_fail(call, STRONGROOM_INVALID, "method: it is not like /package.Service/Method");
+        call_fail(call, STRONGROOM_INVALID, "method must have the form /package.Service/Method");
         return NULL;
     }
     return call_copy(call, arena, strongroom_text(path));
@@ -44,7 +44,7 @@ enum strongroom_code strongroom_call(struct strongroom *client, const char *meth
     struct call *call = call_begin(client, &options);
     const char *path = call == NULL ? NULL : copy_path(call, &call->scratch, method);
     if (path != NULL && options->repeat != NULL) {
-        call_fail(call, STRONGROOM_OUTCOME_UNKNOWN, "options.repeat: this call has no request id");
+        call_fail(call, STRONGROOM_OUTCOME_UNKNOWN, "options.repeat: this call has no request ID");
     } else if (path != NULL) {
         unsigned traits = (options->flags & STRONGROOM_REPEATABLE) != 0
                               ? CALL_REPEATABLE

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Updates, counters and journals: read a key, and write if it has not changed since.
+ * Implements updates, counters, and journals as a read followed by a compare-and-swap.
  *
- * A repeat cannot send the same transaction again, since the key may have changed. It sends one
- * that never succeeds, under the old request id. If the first one took effect, its answer comes
- * back. Otherwise the id is used up, and the first one never can. We do not go on under a new id,
- * which a second repeat would not know of. A request tag, which is a hash of the
- * arguments, tells the cluster that both transactions are the same write.
+ * A repeat cannot resend the same transaction, because the key may have changed. Instead it sends
+ * one that never succeeds, under the old request ID. If the original took effect, its stored
+ * response is returned. Otherwise the ID is consumed, and the original can never take effect. The
+ * call does not continue under a new ID, because a second repeat would not know that ID. A request
+ * tag, a hash of the arguments, identifies both transactions as the same write.
  *
- * Asynchronous calls that meet a conflict form a queue for each key, and only the first one tries
- * again. Otherwise n concurrent appends would take about n * n / 2 transactions. Synchronous calls
- * do not queue: their thread may be the one that has to dispatch the others.
+ * Asynchronous calls that conflict form a queue per key, and only the first retries. Otherwise n
+ * concurrent appends would take about n * n / 2 transactions. Synchronous calls do not queue,
+ * because their thread may be the one that has to dispatch the others.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -33,8 +33,7 @@ struct change {
     /* Send the write for @current, whose version is 0 if there is none; or finish the call. */
     void (*write)(struct call *call, const struct strongroom_record *current);
     unsigned conflicts;
-    int64_t
-        last_mod_revision; /* the mod_revision for which the last write was made; -1: none was */
+    int64_t last_mod_revision; /* that the last write compared with; -1: no write yet */
     strongroom_modify *modify; /* NULL: the key holds a number */
     void *arg;
     int64_t amount;
@@ -53,7 +52,7 @@ static bool read_number(struct call *call, const struct strongroom_record *recor
     *ret = strtoll(text, &end, 10);
     if (record->version != 0 &&
         (errno != 0 || end == text || (size_t)(end - text) != record->value.size)) {
-        call_fail(call, STRONGROOM_INVALID, "the value is not a decimal number of 64 bits");
+        call_fail(call, STRONGROOM_INVALID, "the value is not a 64-bit decimal number");
     }
     return call_is_ok(call);
 }
@@ -68,7 +67,7 @@ static void on_read(struct call *call)
         call->result.record_count > 0 ? call->result.records[0] : kv_record(NULL);
     if (change->entry_key.size > 0 && current.mod_revision == change->last_mod_revision) {
         call_fail(call, STRONGROOM_INVALID,
-                  "the next entry exists: the key that counts them was changed");
+                  "the next journal entry already exists; the journal's counter key was modified");
         return;
     }
     change->last_mod_revision = current.mod_revision;
@@ -78,7 +77,7 @@ static void on_read(struct call *call)
 static void read_current(struct call *call)
 {
     struct operation get;
-    if (call_is_ok(call)) { /* the nearer to the write, the fewer conflicts */
+    if (call_is_ok(call)) { /* reading at the leader reduces conflicts */
         kv_send(call, operation_get(&get, ((struct change *)call->task)->keys, NULL),
                 CALL_READ | CALL_TO_LEADER, on_read);
     }
@@ -131,8 +130,8 @@ static void on_written(struct call *call)
     }
     if (!result->succeeded && change->last_mod_revision < 0) {
         call->outcome_unknown = false;
-        result->hint = "make the call again, as a new one";
-        call_fail(call, STRONGROOM_TIMEOUT, "the call that is repeated had no effect");
+        result->hint = "make the call again without options.repeat";
+        call_fail(call, STRONGROOM_TIMEOUT, "the original call had no effect");
     } else if (!result->succeeded && change->conflicts++ == 0) {
         on_first_conflict(call);
     } else if (!result->succeeded) {
@@ -142,13 +141,13 @@ static void on_written(struct call *call)
                   read_current);
     } else if (change->modify == NULL &&
                (result->response_count < 2 || result->responses[1].record_count != 1)) {
-        call_fail(call, STRONGROOM_PROTOCOL, "the answer does not fit the transaction");
+        call_fail(call, STRONGROOM_PROTOCOL, "the response does not match the transaction");
     } else if (change->modify == NULL) {
         (void)read_number(call, result->responses[1].records, &result->number);
     }
 }
 
-/* A number is read back, so that the answer which the cluster remembers has it. */
+/* Reads a number back in the transaction, so that the deduplicated response contains it. */
 static void write_if_unchanged(struct call *call, const struct strongroom_record *current,
                                struct strongroom_bytes value)
 {
@@ -194,7 +193,7 @@ static void write_sum(struct call *call, const struct strongroom_record *current
         return;
     }
     if (__builtin_add_overflow(number, change->amount, &number)) {
-        call_fail(call, STRONGROOM_INVALID, "amount: the sum does not fit into 64 bits");
+        call_fail(call, STRONGROOM_INVALID, "adding amount would overflow 64 bits");
         return;
     }
     if (change->entry_key.size > 0) {
@@ -254,7 +253,7 @@ enum strongroom_code strongroom_update(struct strongroom *client, struct strongr
 {
     struct call *call = call_begin(client, &options);
     if (call != NULL && modify == NULL) {
-        call_fail(call, STRONGROOM_INVALID, "modify: it is NULL");
+        call_fail(call, STRONGROOM_INVALID, "modify is NULL");
     } else if (call != NULL) {
         begin_change(call, key,
                      (struct change){.write = write_modified, .modify = modify, .arg = arg});

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What ranges, watches and the user's own streams share, and the public functions for all of them.
+ * Implements the logic and public functions shared by range, watch, and raw streams.
  */
 #include "client/lib/api/stream.h"
 
@@ -57,7 +57,7 @@ void stream_end(struct strongroom_stream *stream, enum strongroom_code code, con
 
 static void cancel_stream(struct strongroom_stream *stream)
 {
-    stream_end(stream, STRONGROOM_CANCELLED, "the stream was cancelled");
+    stream_end(stream, STRONGROOM_CANCELLED, "the stream was canceled");
     pump(stream);
 }
 
@@ -80,7 +80,7 @@ bool stream_is_live(const struct strongroom_stream *stream)
            routing_is_healthy(rpc->attempt.endpoint);
 }
 
-/* ---- The feed ---- */
+/* ---- The RPC ---- */
 
 static struct call *reader_of(const struct strongroom_stream *stream)
 {
@@ -103,7 +103,7 @@ void stream_on_end(struct call *rpc)
     stream->rpc = NULL;
     memcpy(stream->url, rpc->url, sizeof(stream->url));
     if (rpc->result.code == STRONGROOM_NO_MEMORY && !call_has(rpc, CALL_RAW)) {
-        if (reader_of(stream) != NULL) { /* the next one asks again */
+        if (reader_of(stream) != NULL) { /* the next reader retries */
             call_fail_no_memory(reader_of(stream));
         }
         return;
@@ -139,7 +139,7 @@ static bool start_rpc(struct strongroom_stream *stream)
 
 /* ---- The reader ---- */
 
-/* False: no whole message has arrived. */
+/* Returns false if no complete message is buffered. */
 static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
 {
     size_t left = stream->input.size - stream->consumed_bytes;
@@ -155,7 +155,7 @@ static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
     return ret->size <= left - GRPC_PREFIX_BYTES;
 }
 
-/* All whole messages are taken: let the server send more. */
+/* Discards consumed messages and reopens the flow-control window. */
 static void release_input(struct strongroom_stream *stream)
 {
     if (stream->consumed_bytes > 0) {
@@ -186,13 +186,13 @@ static void pump(struct strongroom_stream *stream)
         if (reader == NULL || !stream->kind->on_message(stream, reader, packed)) {
             return;
         }
-        if (stream->input.size > 0) { /* or else the kind has dropped all of it */
+        if (stream->input.size > 0) { /* unless the callback discarded the input */
             stream->consumed_bytes += GRPC_PREFIX_BYTES + packed.size;
         }
     }
     release_input(stream);
     if (stream->end == STRONGROOM_END && stream->input.size > 0) {
-        stream_end(stream, STRONGROOM_PROTOCOL, "the stream ends within a message");
+        stream_end(stream, STRONGROOM_PROTOCOL, "the stream ended in the middle of a message");
     }
     if (stream->end == STRONGROOM_OK) {
         if (stream->rpc == NULL && !start_rpc(stream) && reader != NULL) {
@@ -208,7 +208,7 @@ static void pump(struct strongroom_stream *stream)
 void stream_read(struct strongroom_stream *stream, struct call *call, call_step *then)
 {
     if (reader_of(stream) != NULL) {
-        call_fail(call, STRONGROOM_INVALID, "stream: another call waits for it");
+        call_fail(call, STRONGROOM_INVALID, "another call is already waiting on this stream");
         return;
     }
     call_park(call, &stream->readers, CALL_NEVER, then);

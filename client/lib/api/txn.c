@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The builder of transactions. It remembers its first mistake, and from then on does nothing.
+ * Builds and commits transactions. The builder records its first error and ignores later calls.
  */
 #include "client/lib/api/kv.h"
 #include "proto/limits.h"
@@ -44,7 +44,7 @@ void strongroom_txn_free(struct strongroom_txn *txn)
     }
 }
 
-/* Note @error, which may be NULL. Returns whether @txn is still sound. */
+/* Records @error (may be NULL). Returns whether @txn is still valid. */
 static bool check_txn(struct strongroom_txn *txn, const char *error)
 {
     if (txn != NULL && txn->error == NULL) {
@@ -53,7 +53,7 @@ static bool check_txn(struct strongroom_txn *txn, const char *error)
     return txn != NULL && txn->error == NULL && !txn->out_of_memory;
 }
 
-/* Copy the keys of a new part, and return @size bytes for it. NULL: @txn has failed. */
+/* Copies the keys of a new element and allocates @size bytes for it. NULL: @txn has failed. */
 static void *alloc_element(struct strongroom_txn *txn, size_t size, struct strongroom_bytes key,
                            const struct strongroom_options *options, struct key_range *ret)
 {
@@ -142,7 +142,7 @@ void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes k
 
 void strongroom_txn_else(struct strongroom_txn *txn)
 {
-    if (txn != NULL && check_txn(txn, txn->is_else ? "a second else" : NULL)) {
+    if (txn != NULL && check_txn(txn, txn->is_else ? "more than one else" : NULL)) {
         txn->is_else = true;
     }
 }
@@ -153,7 +153,7 @@ static void on_conditions(struct call *call)
     call->result.response_count = 0;
 }
 
-/* A node would answer a transaction without operations from what it has, however old that is. */
+/* Adds a read, because a node serves a transaction without operations from possibly stale state. */
 static void send_conditions(struct call *call, struct strongroom_txn *txn)
 {
     const struct strongroom_options counted = {.flags = STRONGROOM_COUNT_ONLY |
@@ -188,7 +188,7 @@ enum strongroom_code strongroom_commit(struct strongroom *client, const struct s
 {
     struct call *call = call_begin(client, &options);
     if (call != NULL) {
-        send_txn(call, (struct strongroom_txn *)(uintptr_t)txn); /* protobuf-c knows no const */
+        send_txn(call, (struct strongroom_txn *)(uintptr_t)txn); /* protobuf-c does not use const */
     }
     return call_run(client, call, ret);
 }

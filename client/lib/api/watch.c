@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A watch as a stream. Its place is the first revision that no reader has got, and each new request
- * begins there. A server never splits a revision, so nothing comes twice or is left out.
+ * Implements a watch as a stream. Each new request starts at the first undelivered revision.
+ * Servers never split a revision, so no event is duplicated or lost.
  */
 #include "client/lib/api/stream.h"
 
@@ -16,8 +16,8 @@ struct watch {
     struct strongroom_stream stream;
     struct key_range keys;
     bool wants_previous;
-    int64_t last_revision; /* the last revision that is told; -1: whichever the node has */
-    bool has_retried;      /* with a new token, since a node last took it */
+    int64_t last_revision; /* last revision delivered; -1: start at the node's current one */
+    bool has_retried;      /* with a new token, since the watch was last accepted */
 };
 
 static void request_events(struct strongroom_stream *stream, struct call *rpc)
@@ -28,7 +28,7 @@ static void request_events(struct strongroom_stream *stream, struct call *rpc)
     create.range_end = watch->keys.end;
     create.start_revision = watch->last_revision + 1;
     create.prev_kv = watch->wants_previous;
-    create.progress_notify = true; /* or a quiet watch would fall behind the compactions */
+    create.progress_notify = true; /* otherwise compaction would overtake an idle watch */
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
@@ -58,12 +58,12 @@ static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse
                                 : has_old_token || has_cancel_reason(response, SR_API_USER_EMPTY)
                                     ? STRONGROOM_UNAUTHENTICATED
                                     : STRONGROOM_REJECTED;
-    /* etcd 3.4 says "permission denied" of an old token, too. */
+    /* etcd 3.4 also reports an expired token as "permission denied". */
     bool may_need_token = has_old_token || (code != STRONGROOM_REJECTED && !watch->has_retried);
     if (response->compact_revision != 0) {
         stream->end_revision = response->compact_revision;
         stream_end(stream, STRONGROOM_COMPACTED,
-                   "a compaction has removed events that the watch had not got");
+                   "a compaction removed events that the watch had not received");
     } else if (may_need_token && login_refresh(stream->client, stream->login)) {
         watch->has_retried = true;
         stream_restart(stream);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An endpoint has no user, path or query, so this is no parser of URLs.
+ * Parses endpoint addresses. They have no user, path, or query, so this is not a full URL parser.
  */
 #include "client/lib/net/address.h"
 

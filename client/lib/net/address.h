@@ -14,7 +14,7 @@ struct address {
     bool is_plain; /* http:// */
 };
 
-/* Read the @size bytes of "[https://]host[:port][/]". False: they are something else. */
+/* Parses @size bytes as "[https://]host[:port][/]". Returns false if they are invalid. */
 bool address_parse(const char *text, size_t size, struct address *ret);
 
 #endif

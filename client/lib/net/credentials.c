@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Files that are half replaced do not fit together. Then the context of before stays.
+ * Builds the TLS context from PEM files. If they are inconsistent, as during a replacement, the
+ * previous context stays in use.
  */
 #include "client/lib/net/credentials.h"
 
@@ -11,7 +12,7 @@
 #include <unistd.h>
 
 #define PEM_BYTES_MAX  ((size_t)4 << 20)
-#define PEM_READ_BYTES ((size_t)16 << 10) /* a key fits, so that no copy of it is left behind */
+#define PEM_READ_BYTES ((size_t)16 << 10) /* fits a key, so no realloc leaves a copy */
 
 static const char *const fields[PEM_COUNT] = {"ca", "certificate", "private_key"};
 
@@ -42,9 +43,9 @@ int pem_files_read(const struct pem_paths *paths, struct pem_files *ret, struct 
 {
     int status = SR_OK;
     for (size_t i = 0; i < PEM_COUNT && status == SR_OK; i++) {
-        if (strstr(paths->of[i], "-----BEGIN") != NULL) { /* it must not get into a message */
-            status = sr_err_set(err, SR_INVALID, "%s: this is PEM, and not the path of a file",
-                                fields[i]);
+        if (strstr(paths->of[i], "-----BEGIN") != NULL) { /* keep it out of error messages */
+            status =
+                sr_err_set(err, SR_INVALID, "%s: expected a file path, not PEM content", fields[i]);
         } else if (paths->of[i][0] != 0) {
             status = read_pem(fields[i], paths->of[i], &ret->of[i], err);
         }
@@ -68,7 +69,7 @@ const char *tls_reason(const char *fallback)
 
 static bool use_pem(SSL_CTX *context, size_t which, BIO *pem)
 {
-    char passphrase[] = ""; /* or OpenSSL would ask at the terminal */
+    char passphrase[] = ""; /* otherwise OpenSSL would prompt on the terminal */
     if (which == PEM_KEY) {
         EVP_PKEY *key = PEM_read_bio_PrivateKey(pem, NULL, NULL, passphrase);
         bool is_used = key != NULL && SSL_CTX_use_PrivateKey(context, key) == 1 &&

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The TLS context of a client, which follows its PEM files. Reading them may block, so that is
- * apart from using them.
+ * Maintains the client's TLS context and reloads it when its PEM files change. Reading the files
+ * may block, so it is separate from applying them.
  */
 #ifndef SR_CLIENT_LIB_NET_CREDENTIALS_H
 #define SR_CLIENT_LIB_NET_CREDENTIALS_H
@@ -37,12 +37,12 @@ struct credentials {
 
 /* Make the first context from `paths`. It blocks. Errors are as above. */
 int credentials_open(struct credentials *credentials, struct sr_err *err);
-/* Use @files from now on, if they are new; the caller closes them. SR_INVALID: nothing has changed.
- */
+/* Rebuilds the context if @files have changed; the caller closes them. On SR_INVALID, the previous
+ * context is kept. */
 int credentials_update(struct credentials *credentials, struct pem_files *files,
                        struct sr_err *err);
 void credentials_close(struct credentials *credentials);
-/* Why OpenSSL has failed on this thread, or @fallback. It clears OpenSSL's errors. */
+/* Returns this thread's OpenSSL error, or @fallback, and clears the error queue. */
 const char *tls_reason(const char *fallback);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The thread and the endpoint have a reference each. The thread does not use OpenSSL, which may be
- * gone when the process ends.
+ * Runs a lookup on a detached thread. The thread and the endpoint each hold a reference. The thread
+ * must not use OpenSSL, which may already be cleaned up when the process exits.
  */
 #include "client/lib/net/lookup.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What may block before a connection: resolving the host, and reading the PEM files. A thread does
- * it that knows nothing of the client. So nobody ever has to wait for a name server that hangs.
+ * Performs the blocking work before a connection: resolving the host and reading the PEM files. It
+ * runs on a thread that is independent of the client, so a hung name server blocks no caller.
  */
 #ifndef SR_CLIENT_LIB_NET_LOOKUP_H
 #define SR_CLIENT_LIB_NET_LOOKUP_H
@@ -25,9 +25,9 @@ struct lookup {
     struct sr_err files_err;
 };
 
-/* NULL: errno says what is lacking. */
+/* Starts a lookup. Returns NULL and sets errno on failure. */
 struct lookup *lookup_start(const struct address *address, const struct pem_paths *paths);
-/* Give it up, whether it is done or not. */
+/* Releases the caller's reference, whether or not the lookup has finished. */
 void lookup_release(struct lookup *lookup);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A list of unused pieces for each multiple of 64 bytes. A piece is wiped before malloc gets it
- * back, since tokens and passwords pass through nghttp2.
+ * Keeps a free list for each multiple of 64 bytes. Blocks are wiped before they return to malloc,
+ * because tokens and passwords pass through nghttp2.
  */
 #include "client/lib/net/pool.h"
 
@@ -11,7 +11,7 @@
 
 #define STEP_BYTES 64
 #ifdef __SANITIZE_ADDRESS__
-#define UNUSED_BYTES_MAX ((size_t)0) /* so that it sees a use after free */
+#define UNUSED_BYTES_MAX ((size_t)0) /* lets ASan detect use after free */
 #else
 #define UNUSED_BYTES_MAX ((size_t)2 << 20)
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Memory for nghttp2, which allocates several small pieces for each request. A pool keeps what is
- * freed, up to 2 MiB, for the next one.
+ * Provides an allocator for nghttp2, which makes several small allocations per request. A pool
+ * caches up to 2 MiB of freed blocks for reuse.
  */
 #ifndef SR_CLIENT_LIB_NET_POOL_H
 #define SR_CLIENT_LIB_NET_POOL_H
@@ -10,7 +10,7 @@
 
 #define POOL_CLASSES 32
 
-/* All zero is empty. */
+/* The zero value is an empty pool. */
 struct pool {
     struct pool_block *unused[POOL_CLASSES];
     size_t unused_bytes;
@@ -18,7 +18,7 @@ struct pool {
 
 /* An allocator that takes from @pool. */
 nghttp2_mem pool_allocator(struct pool *pool);
-/* Free what it keeps. It is empty afterwards. */
+/* Frees the cached blocks. */
 void pool_close(struct pool *pool);
 
 #endif

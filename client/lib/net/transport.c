@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * OpenSSL's own socket BIO uses write, which raises SIGPIPE in the user's program. Ours uses send.
+ * Implements the socket and TLS layer. It uses a custom BIO that calls send, because OpenSSL's
+ * socket BIO calls write, which would raise SIGPIPE in the application.
  */
 #include "client/lib/net/transport.h"
 
@@ -103,8 +104,8 @@ static bool start_tls(struct transport *transport, SSL_CTX *context, const char 
     BIO_set_data(bio, transport);
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl, bio, bio);
-    /* A client's certificate has only a common name, and must not pass for a server of that name.
-     */
+    /* Ignore the subject, so a client certificate cannot impersonate a server with its common
+     * name. */
     X509_VERIFY_PARAM *verify = SSL_get0_param(ssl);
     X509_VERIFY_PARAM_set_hostflags(verify, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
                                                 X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
@@ -123,7 +124,7 @@ static int explain_socket(const struct transport *transport, int status, struct 
         err, SR_IO, errno == 0 ? "the node closed the connection" : "the connection was lost: %m");
 }
 
-/* SSL_get_error would take an error that the user's program has left on this thread for ours. */
+/* Clears errors that the application left on this thread, which would mislead SSL_get_error. */
 static SSL *without_errors(const struct transport *transport)
 {
     if (ERR_peek_error() != 0) {

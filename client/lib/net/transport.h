@@ -23,17 +23,17 @@ int transport_connect(struct transport *transport, const struct addrinfo *addres
                       struct sr_err *err);
 /* SR_OK: TCP is up. */
 int transport_is_connected(struct transport *transport, struct sr_err *err);
-/* Begin or go on with TLS. SR_OK: the server has proved to be @host. */
+/* Starts or continues the TLS handshake. SR_OK: the server is authenticated as @host. */
 int transport_handshake(struct transport *transport, SSL_CTX *context, const char *host,
                         struct sr_err *err);
-/* Move at least one of *@size bytes, and set it to their number. */
+/* Transfer between 1 and *@size bytes, and set *@size to the count. */
 int transport_read(struct transport *transport, void *data, size_t *size, struct sr_err *err);
 int transport_write(struct transport *transport, const void *data, size_t *size,
                     struct sr_err *err);
-/* Whether there is more to read that the socket no longer tells of. */
+/* Returns whether TLS has buffered data, for which the socket will not become readable. */
 bool transport_has_buffered(const struct transport *transport);
-/* What the kernel has not sent yet is dropped: a request must not arrive long after we gave it up.
- */
+/* Closes the connection and discards unsent data, so that an abandoned request cannot arrive
+ * late. */
 void transport_close(struct transport *transport);
 
 #endif

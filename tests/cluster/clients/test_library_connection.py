@@ -101,7 +101,7 @@ def test_an_id_is_good_for_nine_minutes_and_for_many_repeats(client, call, code)
 
     write = getattr(client, call)
     result = write(call, repeat=aged(9.1), expect="OUTCOME_UNKNOWN")
-    assert not any(result.request_id) and "read" in result.advice.lower()
+    assert not any(result.request_id) and "read" in result.hint.lower()
     client.get(call, expect="NOT_FOUND")
     young = aged(8)
     for _ in range(2):
@@ -158,7 +158,7 @@ def test_nothing_grows_with_reconnects(relay, client, record_property):
 
 def refusal(client):
     result = client.put("refused", flags=FAIL_FAST, expect="UNAVAILABLE")
-    assert "127.0.0.1" in result.message and result.advice
+    assert "127.0.0.1" in result.message and result.hint
     return result.message
 
 

@@ -66,7 +66,7 @@ def test_nodes_that_stood_still_go_on(cluster):
         signal_all(cluster.nodes, signal.SIGCONT)
         workload.wait_writes(20)
     check_all(cluster, workload)
-    assert "this node stood still" in leader.log()
+    assert "process pause detected" in leader.log()
 
 
 def test_disks_that_did_not_answer_for_a_while_cost_no_node(disks):

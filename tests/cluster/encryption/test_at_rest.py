@@ -121,7 +121,7 @@ def test_data_keys_are_in_locked_memory_and_the_master_key_is_not_kept(one_node)
     assert set(found) == {"data 1"}
     smaps = pathlib.Path(f"/proc/{node.process.pid}/smaps").read_text(encoding="utf-8")
     mappings = re.findall(r"^([0-9a-f]+)-([0-9a-f]+) .*?^VmFlags:(.*?)$", smaps, re.M | re.S)
-    wanted = {"dd"} if is_sanitized() or "cannot lock" in node.log() else {"dd", "lo"}  # sanitizers ignore mlock
+    wanted = {"dd"} if is_sanitized() or "failed to lock" in node.log() else {"dd", "lo"}  # sanitizers ignore mlock
     for place in found["data 1"]:
         address = int(place.split()[0], 16)
         [flags] = [flags for begin, end, flags in mappings if int(begin, 16) <= address < int(end, 16)]

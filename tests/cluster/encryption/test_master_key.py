@@ -143,7 +143,7 @@ def test_a_running_node_tests_its_command(one_node):
     script.write_text(f"touch {running}; sleep 600")
     wait_for(running.exists, "a command that hangs")
     assert node.stop() == 0
-    assert "hunter2" not in node.log() and "took more than" not in node.log()
+    assert "hunter2" not in node.log() and "timed out after" not in node.log()
 
 
 def test_a_finding_stays_until_the_command_runs_again(one_node):

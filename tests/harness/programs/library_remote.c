@@ -139,7 +139,7 @@ static json_t *describe(const struct strongroom_result *result)
     }
     return json_pack("{ss so ss ss so so sI sI sI sb}", "code", strongroom_code_name(result->code),
                      "message", string(strongroom_text(result->message)), "endpoint",
-                     result->endpoint, "advice", result->hint, "records", records, "request_id", id,
+                     result->endpoint, "hint", result->hint, "records", records, "request_id", id,
                      "revision", (json_int_t)result->revision, "number", (json_int_t)result->number,
                      "lease",
                      (json_int_t)(result->lock != NULL ? result->lock->lease : result->lease),
