@@ -224,7 +224,7 @@ def test_a_slow_pipe_is_not_waited_for(sr):
 
 
 @pytest.mark.parametrize("line, says", [
-    ('{"key": "secret", "val', "not JSON"), ('{"key": "secret"}', '"value"'), ("[]", '"key"'),
+    ('{"key": "secret", "val', "invalid JSON"), ('{"key": "secret"}', '"value"'), ("[]", '"key"'),
     ('{"key": "", "value": ""}', "1 to 32768"), ('{"key": "secret", "value_base64": "*"}', "not base64"),
     ('{"key": "secret", "value": ""} {}', "follows"),
 ])

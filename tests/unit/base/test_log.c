@@ -142,7 +142,7 @@ static void nobody_waits_for_who_reads_the_log(void **state)
     assert_true(dropped > 0 && dropped < LINES);
     size_t used = 0;
     struct pollfd more = {.fd = ends[0], .events = POLLIN};
-    while (strstr(text, "lines were dropped") == NULL || poll(&more, 1, 500) == 1) {
+    while (strstr(text, "log lines dropped") == NULL || poll(&more, 1, 500) == 1) {
         ssize_t got = read(ends[0], text + used, sizeof(text) - 1 - used);
         assert_true(got > 0);
         used += (size_t)got;
