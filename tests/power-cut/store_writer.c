@@ -146,7 +146,6 @@ static struct sr_store *open_store(const struct sr_keyring *keyring, const char 
     struct sr_store *store = NULL;
     struct sr_err err;
     must(sr_store_open(&options, &store, &err), "open store", &err);
-    store->lmdb.may_shorten = true; /* as in a cluster of this version */
     return store;
 }
 
