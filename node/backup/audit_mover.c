@@ -119,8 +119,8 @@ static int read_segment(struct sr_store *store, uint64_t until, struct move *mov
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     struct sr_audit_block block;
     sr_buf_reserve(&move->blocks, bytes + SR_AUDIT_BLOCK_BYTES_MAX + sizeof(uint32_t));
-    for (size_t i = 0; status == SR_OK && i < SR_AUDIT_MARK_BLOCKS_MAX && move->blocks.size < bytes;
-         i++) {
+    for (size_t i = 0;
+         status == SR_OK && i < SR_AUDIT_PRUNE_BLOCKS_MAX && move->blocks.size < bytes; i++) {
         status = cursor.at.number < until && cursor.at.number < cursor.span.head.number
                      ? sr_audit_next(&cursor, &block, err)
                      : sr_err_set(err, SR_AGAIN, "the oldest entries are not backed up yet");

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An entry says only how it differs from the one before it in its block:
+ * Encodes, hashes, and parses audit blocks. Each entry is a delta against the previous one in its
+ * block:
  *
- *   a bit for each field that differs u8; differences of time and revision, as zigzag varints;
- *   each of those fields as size varint and bytes
+ *    mask of changed fields u8; time and revision deltas as zigzag varints;
+ *    each changed field as size varint and bytes
  */
 #include "storage/audit/block.h"
 
@@ -17,7 +18,7 @@
 #define SALT_BYTES  16
 #define FRAME_BYTES (SALT_AT + SALT_BYTES)
 
-/* Three or four such blocks fill a page of LMDB. It decides the hashes, so it must never change. */
+/* Three or four full blocks fill an LMDB page. The hashes depend on this value; never change it. */
 #define FULL_BYTES 1200
 
 bool sr_audit_link_equal(const struct sr_audit_link *a, const struct sr_audit_link *b)
@@ -164,15 +165,15 @@ int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_bloc
     uint8_t hash[SR_AUDIT_HASH_BYTES];
     if (block->first != link->number + 1) {
         return sr_err_set(
-            err, SR_CORRUPT, "at entry %" PRIu64 ": %s: entry %" PRIu64 " stands in its place",
+            err, SR_CORRUPT, "at entry %" PRIu64 ": %s: found entry %" PRIu64 " instead",
             link->number + 1, block->first > link->number ? "deleted or reordered" : "replayed",
             block->first);
     }
     hash_block(link, block->bytes, hash);
     if (memcmp(hash, block->end.hash, sizeof(hash)) != 0) {
         return sr_err_set(err, SR_CORRUPT,
-                          "at entry %" PRIu64 ": edited: the block from there to entry %" PRIu64
-                          " does not fit its hash, or the block before it",
+                          "at entry %" PRIu64 ": edited: the block ending at entry %" PRIu64
+                          " does not match its hash or the previous block",
                           block->first, block->end.number);
     }
     *link = block->end;
@@ -201,7 +202,7 @@ int sr_audit_block_each(const struct sr_audit_block *block, sr_audit_each *each,
             }
         }
         if (reader.failed || (entry.number == block->end.number && sr_reader_left(&reader) > 0)) {
-            return sr_audit_corrupt(err, entry.number, "edited: it is malformed");
+            return sr_audit_corrupt(err, entry.number, "edited: malformed entry");
         }
         each(arg, &entry);
     }

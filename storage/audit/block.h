@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The audit log is a chain of blocks, and a block has entries (docs/formats/audit.md). Entries are
- * numbered from 1. Nothing here has state of its own: any thread may call it.
+ * Defines the audit log as a hash chain of blocks of entries (docs/formats/audit.md). Entries are
+ * numbered from 1. These functions have no shared state, so any thread may call them.
  *
- *   block   number of its first entry u64, count u16, salt 16, entries, hash 32
- *   hash    SHA-256 of the hash before (zeros at first) and of the block up to here
+ *    block   first entry number u64, count u16, salt 16, entries, hash 32
+ *    hash    SHA-256 of the previous hash (initially zeros) and the preceding bytes of the block
  *
- * Hashes are published in manifests and checkpoints. The secret salt keeps them from confirming a
- * guess of the entries (decision 0081).
+ * Hashes are published in manifests and checkpoints. The secret salt prevents using them to confirm
+ * a guess of the entries (decision 0081).
  */
 #ifndef SR_STORAGE_AUDIT_BLOCK_H
 #define SR_STORAGE_AUDIT_BLOCK_H
@@ -18,10 +18,10 @@
 #define SR_AUDIT_HASH_BYTES      32
 #define SR_AUDIT_SALT_KEY_BYTES  32
 #define SR_AUDIT_FIELD_BYTES_MAX ((size_t)32 * 1024)
-#define SR_AUDIT_KEYS_BYTES_MAX  ((size_t)65 * 1024) /* room for the longest range */
+#define SR_AUDIT_KEYS_BYTES_MAX  ((size_t)65 * 1024) /* fits the longest range */
 #define SR_AUDIT_BLOCK_BYTES_MAX ((size_t)512 * 1024)
 
-/* The chain after the entry @number, which ends a block. All zeros before the first. */
+/* The chain's state after entry @number, the last of a block. All zeros for an empty log. */
 struct sr_audit_link {
     uint64_t number;
     uint8_t hash[SR_AUDIT_HASH_BYTES];
@@ -37,7 +37,7 @@ struct sr_audit_span {
 
 bool sr_audit_link_equal(const struct sr_audit_link *a, const struct sr_audit_link *b);
 void sr_audit_span_pack(const struct sr_audit_span *span, struct sr_buf *out);
-/* The reader fails if there is no head, or if it is before the base. */
+/* Fails the reader if the head is zero or precedes the base. */
 void sr_audit_span_read(struct sr_reader *reader, struct sr_audit_span *ret);
 
 enum sr_audit_field {
@@ -54,12 +54,12 @@ enum sr_audit_field {
 
 struct sr_audit_entry {
     uint64_t number;
-    uint64_t time_ms;  /* since 1970, by the clock of the node that was asked */
-    uint64_t revision; /* of the store, afterwards */
+    uint64_t time_ms;                        /* Unix time on the node that received the request */
+    uint64_t revision;                       /* store revision after the operation */
     struct sr_bytes fields[SR_AUDIT_FIELDS]; /* borrowed */
 };
 
-/* A block whose frame was read. It borrows its bytes. */
+/* A block whose frame has been parsed. The bytes are borrowed. */
 struct sr_audit_block {
     struct sr_bytes bytes;
     uint64_t first;
@@ -68,11 +68,11 @@ struct sr_audit_block {
 
 /* ---- Writing ---- */
 
-/* A block in the making. All zeros at first; its owner wipes @bytes in the end. */
+/* A block under construction. Zero-initialize it, and wipe @bytes after use. */
 struct sr_audit_builder {
     struct sr_buf bytes;
     uint16_t count;
-    uint64_t time_ms; /* this and what follows: of the last entry */
+    uint64_t time_ms; /* this and the fields below describe the last entry */
     uint64_t revision;
     struct {
         size_t at;
@@ -80,29 +80,28 @@ struct sr_audit_builder {
     } fields[SR_AUDIT_FIELDS];
 };
 
-/* Add @entry, whose number is ignored. Fields are cut at SR_AUDIT_FIELD_BYTES_MAX, keys at
- * SR_AUDIT_KEYS_BYTES_MAX. Returns whether
- * the block is full, and must be ended. */
+/* Adds @entry, ignoring its number. Fields are truncated to SR_AUDIT_FIELD_BYTES_MAX, keys to
+ * SR_AUDIT_KEYS_BYTES_MAX. Returns true if the block is full and must be finished. */
 bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audit_entry *entry);
 
-/* End the block, which has entries and follows @head. Its salt is derived from @salt_key. It is
- * valid until the next entry is added. */
+/* Finishes the non-empty block that follows @head, with a salt derived from @salt_key. The result
+ * is valid until the next entry is added. */
 struct sr_audit_block sr_audit_builder_finish(struct sr_audit_builder *builder,
                                               const struct sr_audit_link *head,
                                               const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES]);
 
-/* Append @block after its size, as streams and files have it. */
+/* Appends @block with a size prefix, as used in streams and files. */
 void sr_audit_block_pack(const struct sr_audit_block *block, struct sr_buf *out);
 
 /* ---- Reading ---- */
 
-/* Read the frame of @bytes. False: it is no block. */
+/* Parses the frame of @bytes. Returns false if it is invalid. */
 bool sr_audit_block_open(struct sr_bytes bytes, struct sr_audit_block *ret);
 
-/* The same for the next one that sr_audit_block_pack wrote. */
+/* Parses the next block written by sr_audit_block_pack. */
 bool sr_audit_block_read(struct sr_reader *reader, struct sr_audit_block *ret);
 
-/* Move @link over @block. SR_CORRUPT, with kind and place: the block does not follow it. */
+/* Advances @link past @block. SR_CORRUPT, with kind and position, if @block does not follow it. */
 int sr_audit_link_advance(struct sr_audit_link *link, const struct sr_audit_block *block,
                           struct sr_err *err);
 
@@ -111,7 +110,7 @@ int sr_audit_corrupt(struct sr_err *err, uint64_t number, const char *what);
 
 typedef void sr_audit_each(void *arg, const struct sr_audit_entry *entry);
 
-/* Call @each for the entries of @block. SR_CORRUPT: one is malformed. */
+/* Calls @each for every entry of @block. SR_CORRUPT if one is malformed. */
 int sr_audit_block_each(const struct sr_audit_block *block, sr_audit_each *each, void *arg,
                         struct sr_err *err);
 

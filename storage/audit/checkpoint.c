@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Signs and opens marks and proofs. The payload of a mark is its link: number u64, hash 32.
+ * Signs and verifies prune records and checkpoints. A prune record's payload is its link: number
+ * u64, hash 32.
  */
 #include "storage/audit/checkpoint.h"
 
@@ -58,7 +59,7 @@ int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_pru
     int status = sr_signed_open(PRUNE_RECORD_LABEL, (struct sr_bytes){document.data, document.len},
                                 &payload, &size, ret->signer, err);
     if (status == SR_OK && size != PRUNE_RECORD_BYTES) {
-        status = sr_err_set(err, SR_CORRUPT, "edited: a mark of %zu bytes", size);
+        status = sr_err_set(err, SR_CORRUPT, "edited: invalid prune record size %zu", size);
     } else if (status == SR_OK) {
         ret->base.number = sr_get_u64(payload);
         memcpy(ret->base.hash, payload + 8, SR_AUDIT_HASH_BYTES);
@@ -115,9 +116,9 @@ int sr_audit_checkpoint_open(struct sr_bytes document, struct sr_audit_checkpoin
         status = sr_audit_prune_record_open(ret->message->expiry_record, &ret->expiry, err);
     }
     if (status == SR_OK && (ret->message == NULL || !parse_links(ret))) {
-        status = sr_err_set(err, SR_CORRUPT, "edited: it is malformed");
+        status = sr_err_set(err, SR_CORRUPT, "edited: malformed payload");
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "in the proof");
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "in the checkpoint");
 }
 
 void sr_audit_checkpoint_close(struct sr_audit_checkpoint *checkpoint)

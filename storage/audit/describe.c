@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks the fields of a message. It recurses no deeper than messages may be nested.
+ * Describes a message by walking its fields. The message nesting limit bounds the recursion.
  */
 #include "storage/audit/describe.h"
 
@@ -54,7 +54,7 @@ void sr_audit_detail(struct sr_audit_description *description, const char *name,
     sr_buf_append(out, value, strlen(value));
 }
 
-/* In quotes, and with those inside doubled: a text cannot pass for further fields. */
+/* Quotes @text and doubles embedded quotes, so that it cannot forge additional fields. */
 static void add_text(struct sr_audit_description *description, const char *name, const char *text)
 {
     char quoted[2 * TEXT_BYTES_MAX + 1];
@@ -73,7 +73,7 @@ static void add_text(struct sr_audit_description *description, const char *name,
     sr_audit_detail(description, name, "\"%s\"", quoted);
 }
 
-/* Members and leases are known by hexadecimal ids. */
+/* Member and lease IDs are printed in hexadecimal. */
 static void add_number(struct sr_audit_description *description, const char *name, uint64_t value)
 {
     static const char *const ids[] = {"id",       "ID",     "member_id", "memberID",
@@ -136,7 +136,7 @@ static bool is_oneof_set(const ProtobufCMessage *message, const ProtobufCFieldDe
            *(const uint32_t *)member(message, field->quantifier_offset) == field->id;
 }
 
-/* A permission names its keys as a Range does. */
+/* Adds a key and range_end pair, which permissions use in the same way as a Range. */
 static void add_range(struct sr_buf *keys, const ProtobufCMessage *message)
 {
     const ProtobufCFieldDescriptor *key =

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Says what a request or a command does, from the descriptor of its message. So a new one is
- * audited without code of its own. Any thread.
+ * Describes a request or command from its protobuf descriptor, so that new ones are audited without
+ * additional code. Any thread.
  *
- * The names of fields and errors go into the chain. Renaming one needs a new feature level.
+ * Field and error names are hashed into the chain. Renaming one requires a new feature level.
  */
 #ifndef SR_STORAGE_AUDIT_DESCRIBE_H
 #define SR_STORAGE_AUDIT_DESCRIBE_H
@@ -13,22 +13,22 @@
 #include "base/buf.h"
 #include "proto/api_error.h"
 
-/* All zeros at first. */
+/* Zero-initialize before use. */
 struct sr_audit_description {
     struct sr_buf operation;
-    struct sr_buf detail; /* name=value, set apart by spaces */
+    struct sr_buf detail; /* space-separated name=value pairs */
     struct sr_buf keys;   /* key_list.h */
 };
 
 void sr_audit_description_clear(struct sr_audit_description *description); /* keeps the memory */
 void sr_audit_description_close(struct sr_audit_description *description);
 
-/* Add the keys of @request, and its texts and numbers. Fields of bytes, where values and secrets
- * are, are left out. So are passwords and tokens. */
+/* Adds the keys, strings, and numbers of @request. Omits passwords, tokens, and bytes fields, which
+ * hold values and secrets. */
 void sr_audit_describe(struct sr_audit_description *description, const ProtobufCMessage *request);
 
-/* Append the name of the field that the oneof of @message has to the operation, after a dot.
- * Returns that field if it is a message, or NULL. */
+/* Appends a dot and the name of the oneof field set in @message to the operation. Returns that
+ * field if it is a message, otherwise NULL. */
 const ProtobufCMessage *sr_audit_describe_choice(struct sr_audit_description *description,
                                                  const ProtobufCMessage *message);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes and reads the pieces of an export.
+ * Writes and reads the size-prefixed chunks of an audit export.
  */
 #include "storage/audit/export.h"
 
@@ -24,7 +24,7 @@ static int read_chunk(struct sr_audit_export *export, struct sr_bytes *ret, stru
     if (fread(packed, sizeof(packed), 1, export->file) == 1) {
         size_t size = sr_get_u32(packed);
         if (size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX) {
-            return sr_err_set(err, SR_CORRUPT, "edited: a piece of %zu bytes", size);
+            return sr_err_set(err, SR_CORRUPT, "edited: invalid chunk size %zu", size);
         }
         sr_buf_clear(&export->chunk);
         if (fread(sr_buf_extend(&export->chunk, size), size, 1, export->file) == 1) {
@@ -33,7 +33,7 @@ static int read_chunk(struct sr_audit_export *export, struct sr_bytes *ret, stru
         }
     }
     return ferror(export->file) ? sr_err_errno(err, SR_IO, errno, "read")
-                                : sr_err_set(err, SR_CORRUPT, "truncated: the file ends there");
+                                : sr_err_set(err, SR_CORRUPT, "truncated: unexpected end of file");
 }
 
 static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
@@ -46,12 +46,11 @@ static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, st
         return sr_err_prefix(err, "at entry %" PRIu64, number);
     }
     if (!sr_audit_block_open(chunk, ret)) {
-        return sr_audit_corrupt(err, number, "edited: there is no block");
+        return sr_audit_corrupt(err, number, "edited: invalid block");
     }
     if (ret->first == number && sr_audit_link_equal(&ret->end, &copy->checkpoint.head) &&
         fgetc(export->file) != EOF) {
-        return sr_audit_corrupt(err, ret->end.number + 1,
-                                "replayed: the file goes on behind its head");
+        return sr_audit_corrupt(err, ret->end.number + 1, "replayed: trailing data after the head");
     }
     return SR_OK;
 }
@@ -61,7 +60,7 @@ static int find_start(struct sr_audit_export *export, struct sr_err *err)
 {
     struct sr_audit_checkpoint *checkpoint = &export->copy.checkpoint;
     struct sr_audit_block block;
-    if (!sr_audit_proof_lacks_moved(checkpoint)) {
+    if (!sr_audit_checkpoint_omits_moved(checkpoint)) {
         return SR_OK;
     }
     int status = read_chunk(export, &export->first, err);
@@ -78,7 +77,7 @@ int sr_audit_export_open(FILE *file, const char *name, struct sr_audit_export *r
     struct sr_bytes chunk = {0};
     *ret = (struct sr_audit_export){.copy = {.name = name, .next = next_block}, .file = file};
     if (read_chunk(ret, &chunk, err) != SR_OK) {
-        return sr_err_prefix(err, "%s: in the proof", name);
+        return sr_err_prefix(err, "%s: in the checkpoint", name);
     }
     return sr_audit_checkpoint_open(chunk, &ret->copy.checkpoint, err) == SR_OK &&
                    find_start(ret, err) == SR_OK

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An export of the audit log: a proof, then all blocks from its mark to its head. Each comes after
- * its size, u32. It is not encrypted.
+ * Defines the audit export file: a checkpoint, then all blocks from its prune record to its head,
+ * each prefixed by its size (u32). The file is not encrypted.
  */
 #ifndef SR_STORAGE_AUDIT_EXPORT_H
 #define SR_STORAGE_AUDIT_EXPORT_H
@@ -10,7 +10,7 @@
 
 #include "storage/audit/verify.h"
 
-/* Write the proof, or a block. SR_IO, SR_NO_SPACE. */
+/* Writes the checkpoint or a block. SR_IO, SR_NO_SPACE. */
 int sr_audit_export_write(FILE *file, struct sr_bytes chunk, struct sr_err *err);
 
 struct sr_audit_export {
@@ -20,10 +20,10 @@ struct sr_audit_export {
     struct sr_bytes first; /* in @chunk: the first block, if it was read ahead */
 };
 
-/* Read the proof of @file, which is taken over. @name is borrowed. Close @ret, also after
+/* Takes ownership of @file and reads its checkpoint. @name is borrowed. Close @ret even after
  * SR_CORRUPT or SR_IO. */
 int sr_audit_export_open(FILE *file, const char *name, struct sr_audit_export *ret,
                          struct sr_err *err);
-void sr_audit_export_close(struct sr_audit_export *export); /* a zeroed one is fine */
+void sr_audit_export_close(struct sr_audit_export *export); /* accepts a zeroed struct */
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The keys and ranges that an entry is about, one after the other. Any thread.
+ * Encodes the list of keys and ranges that an audit entry refers to. Any thread.
  *
- *   use u8, size varint and key, size varint and range end (as in etcd; empty: the key alone)
+ *    use u8, size varint and key, size varint and range end (as in etcd; empty: a single key)
  */
 #ifndef SR_STORAGE_AUDIT_KEY_LIST_H
 #define SR_STORAGE_AUDIT_KEY_LIST_H
@@ -24,29 +24,29 @@ struct sr_audit_key {
     struct sr_bytes end;
 };
 
-/* Append one to @keys. Bounds that are longer than any key are cut. */
+/* Appends a key or range to @keys. Bounds longer than any valid key are truncated. */
 void sr_audit_keys_add(struct sr_buf *keys, enum sr_audit_use use, struct sr_bytes begin,
                        struct sr_bytes end);
 
 /* Append the range of all keys that begin with @prefix. */
 void sr_audit_keys_add_prefix(struct sr_buf *keys, enum sr_audit_use use, struct sr_bytes prefix);
 
-/* Append those of @txn. @path has a byte for each transaction that was reached: whether its
- * compares held. NULL: take both branches. */
+/* Appends the keys of @txn. @path has one byte per executed transaction: whether its compares
+ * succeeded. If it is NULL, both branches are included. */
 void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *txn,
                           struct sr_reader *path);
 
-/* Append those of a Range, Put, DeleteRange or Txn. False: @request is something else. */
+/* Appends the keys of a Range, Put, DeleteRange, or Txn. Returns false for other requests. */
 bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request);
 
-/* Read the next one. False: there is none. */
+/* Reads the next item. Returns false at the end of the list. */
 bool sr_audit_keys_next(struct sr_reader *reader, struct sr_audit_key *ret);
 
-/* Read as many as @bytes_max can hold, but at least one. */
+/* Reads as many items as fit in @bytes_max, but at least one. */
 struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max);
 
-/* Keep as many as @bytes_max can hold, which is 1024 or more. If the first is too long, keep its
- * beginning. Returns whether anything was dropped. */
+/* Keeps as many items as fit in @bytes_max (at least 1024), truncating the first if it is too long.
+ * Returns whether anything was dropped. */
 bool sr_audit_keys_truncate(struct sr_buf *keys, size_t bytes_max);
 
 /* Whether one of @keys includes @wanted, or with @is_prefix any key that begins with it. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The copy that is furthest behind reads the next block. So copies meet at each end of a block.
+ * Verifies copies in lockstep: the copy that lags most reads the next block, so that the copies can
+ * be compared at every block boundary.
  */
 #include "storage/audit/verify.h"
 
@@ -14,15 +15,16 @@ static int by_number(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* @copy has reached or passed @link, which @source vouches for. */
+/* Checks @copy, which has reached or passed @link, against that link from @source. */
 static int check_link(const struct sr_audit_copy *copy, const struct sr_audit_link *link,
                       uint64_t confirmed, const char *source, struct sr_err *err)
 {
     if (!sr_audit_link_equal(&copy->at, link)) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "at entry %" PRIu64 ": forked: up to there it is another chain than that "
-                          "of %s; they agree up to entry %" PRIu64,
-                          link->number, source, confirmed);
+        return sr_err_set(
+            err, SR_CORRUPT,
+            "at entry %" PRIu64
+            ": forked: the chain differs from that of %s; they agree up to entry %" PRIu64,
+            link->number, source, confirmed);
     }
     return SR_OK;
 }
@@ -54,7 +56,7 @@ static int check_checkpoint(struct sr_audit_copy *copy, struct sr_err *err)
     uint64_t confirmed =
         copy->link > 0 ? link[-1].number : copy->checkpoint.prune_record.base.number;
     copy->link++;
-    return check_link(copy, link, confirmed, "its proof", err);
+    return check_link(copy, link, confirmed, "its checkpoint", err);
 }
 
 static int check_other_copies(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
@@ -65,19 +67,19 @@ static int check_other_copies(const struct sr_audit_check *check, const struct s
         if (other->at.number >= first && other->at.number <= copy->at.number &&
             !sr_audit_link_equal(&other->at, &copy->at)) {
             return sr_err_set(err, SR_CORRUPT,
-                              "at entry %" PRIu64 ": forked: %s has another block there", first,
+                              "at entry %" PRIu64 ": forked: %s has a different block", first,
                               other->name);
         }
     }
     return SR_OK;
 }
 
-/* Anybody can sign a mark. It counts because the chain names it, and its signer. */
+/* Any key can sign a prune record, so it is trusted only if the chain names it and its signer. */
 static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct sr_audit_copy *copy = arg;
     const char *operation =
-        sr_audit_proof_lacks_moved(&copy->checkpoint) ? "audit.move" : "audit.prune";
+        sr_audit_checkpoint_omits_moved(&copy->checkpoint) ? "audit.move" : "audit.prune";
     if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of(operation)) &&
         sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL],
                        sr_bytes_of(copy->checkpoint.prune_record.detail))) {
@@ -91,18 +93,19 @@ static int check_ends(const struct sr_audit_check *check, const struct sr_audit_
     if (copy->checkpoint.prune_record.base.number > 0 && copy->prune_entry == 0) {
         return sr_audit_corrupt(
             err, copy->checkpoint.prune_record.base.number,
-            "deleted: the log begins after it, and has no entry for its pruning");
+            "deleted: the log starts after this entry, but no entry records the pruning");
     }
     if (copy->anchor > 0 && copy->confirmed <= copy->checkpoint.prune_record.base.number) {
-        return sr_audit_corrupt(err, copy->checkpoint.prune_record.base.number + 1,
-                                "unanchored: it begins there, and no anchor confirms any of it");
+        return sr_audit_corrupt(
+            err, copy->checkpoint.prune_record.base.number + 1,
+            "unanchored: the log starts here, and no anchor confirms any of it");
     }
     for (size_t i = copy->anchor; i < check->anchor_count; i++) {
         if (check->anchors[i].time_ms < copy->checkpoint.message->time_ms ||
             check->anchors[i].time_ms == 0 || copy->is_current) {
             return sr_err_set(err, SR_CORRUPT,
                               "at entry %" PRIu64
-                              ": truncated: an anchor shows that the log went on to entry %" PRIu64,
+                              ": truncated: an anchor shows that the log reached entry %" PRIu64,
                               copy->at.number + 1, check->anchors[i].link.number);
         }
     }

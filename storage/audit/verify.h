@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Verifies copies of the audit log, from nodes or exports: each against its proof, all against each
- * other, and against anchors, which are links that were kept elsewhere. It holds one block at a
- * time.
+ * Verifies copies of the audit log from nodes or exports against their checkpoints, each other, and
+ * anchors (links that were stored externally). Holds one block in memory at a time.
  */
 #ifndef SR_STORAGE_AUDIT_VERIFY_H
 #define SR_STORAGE_AUDIT_VERIFY_H
@@ -12,27 +11,27 @@
 struct sr_audit_copy {
     const char *name;                      /* for errors */
     struct sr_audit_checkpoint checkpoint; /* opened */
-    /* Get the block after @at, valid until the next call. SR_CORRUPT names the place. */
+    /* Gets the block after @at, valid until the next call. SR_CORRUPT includes the position. */
     int (*next)(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err);
     bool is_current;         /* it was fetched after the anchors, and must reach them all */
     struct sr_audit_link at; /* verified up to here */
-    size_t link;             /* the next of its proof */
-    size_t anchor;           /* likewise */
+    size_t link;             /* index of the next checkpoint link */
+    size_t anchor;           /* index of the next anchor */
     uint64_t confirmed;      /* the last entry that an anchor has confirmed */
-    uint64_t prune_entry;    /* the one that names its mark; 0: none */
+    uint64_t prune_entry;    /* entry that names the prune record; 0: none */
 };
 
 struct sr_audit_anchor {
     struct sr_audit_link link;
-    uint64_t time_ms; /* a copy whose proof is older need not reach it; 0: all must */
+    uint64_t time_ms; /* a copy with an older checkpoint need not reach it; 0: all must */
 };
 
 struct sr_audit_check {
     struct sr_audit_copy **copies;
     size_t copy_count;
-    struct sr_audit_anchor *anchors; /* they get sorted */
+    struct sr_audit_anchor *anchors; /* sorted in place */
     size_t anchor_count;
-    /* Gets each block of the first copy, before the rest is verified. NULL: nobody. */
+    /* Optional. Receives each block of the first copy before the rest is verified. */
     int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err);
     void *arg;
 };

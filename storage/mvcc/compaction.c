@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Compaction to revision C. It removes each version that is followed by a newer one of the same key
- * at or below C, and each tombstone before C. It goes through the events of the log table in order.
- * So its cost depends on the events since the last compaction, never on the size of the database:
+ * Compacts to revision C: removes each version superseded by a newer one at or below C, and each
+ * tombstone before C. It walks the log table in order, so its cost depends on the number of events
+ * since the last compaction, not on the database size:
  *
- *   any event at revision r       the next older version of its key, if there is one, is removed
- *   a tombstone at revision r < C is removed as well
+ *    any event at revision r        removes the next older version of its key, if any
+ *    a tombstone at revision r < C  is removed as well
  *
- * Because of the order, a key never has more than one older version left. A tombstone exactly at C
- * stays: a reader at C must see that the key is gone, and since when. The next compaction starts
- * with the events at C again and removes it.
+ * Because of this order, a key never has more than one older version left. A tombstone exactly at C
+ * is kept, because a reader at C must see the deletion and its revision. The next compaction starts
+ * again with the events at C and removes it.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -31,7 +31,7 @@ struct batch {
     MDB_cursor *idx;
     MDB_cursor *log;
     int64_t target;
-    int64_t limit; /* the last event to look at */
+    int64_t limit; /* last revision to process */
     struct event *events;
 };
 
@@ -50,7 +50,7 @@ void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
     if (target <= compaction->target) {
         return;
     }
-    /* Tombstones at the old target were kept. Go through its events once more to remove them. */
+    /* Tombstones at the old target were kept. Revisit its events to remove them. */
     if (compaction->cursor_rev >= compaction->target && compaction->target > 0) {
         compaction->cursor_rev = compaction->target;
         compaction->cursor_sub = 0;
@@ -70,12 +70,12 @@ static int parse_event(const MDB_val *key, const MDB_val *data, struct event *re
     struct sr_bytes name;
 
     if (key->mv_size != SR_LOG_KEY_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "log: a key of %zu bytes", key->mv_size);
+        return sr_err_set(err, SR_CORRUPT, "log: invalid key size %zu", key->mv_size);
     }
     ret->revision = (int64_t)sr_get_u64(bytes);
     ret->sub = sr_get_u32(bytes + 8);
     if (!sr_record_name(data, &name) || bytes[12] != 0 || bytes[13] != 0) {
-        return corrupt(ret->revision, "impossible record", err);
+        return corrupt(ret->revision, "invalid record", err);
     }
     ret->key.encrypted_name_size = name.size;
     memcpy(ret->key.bytes, name.data, name.size);
@@ -116,7 +116,7 @@ static int read_group(struct batch *batch, int64_t revision, uint32_t sub, size_
     return SR_OK;
 }
 
-/* Look up each piece again: after a deletion it is not certain where LMDB leaves the cursor. */
+/* Seeks to each chunk again, because LMDB's cursor position is uncertain after a deletion. */
 static int remove_record(struct batch *batch, size_t encrypted_name_size,
                          const struct sr_version *version, struct sr_err *err)
 {
@@ -199,7 +199,7 @@ static int remove_older(struct batch *batch, struct event *event, struct sr_err 
     return status;
 }
 
-/* Remove the tombstone at the idx cursor, and the links that only its key has needed. */
+/* Removes the tombstone at the idx cursor, and the links that no other key needs. */
 static int remove_tombstone(struct batch *batch, const struct event *event,
                             const struct sr_version *version, struct sr_err *err)
 {

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reading one event of the log table. Its record may be split into pieces: they are joined,
- * decrypted and checked against the place where they were found.
+ * Reads one event from the log table: joins its chunks, decrypts it, and verifies its position.
  *
- * A damaged page must not hide an event: snapshots and backups would lack it for ever. So the
- * reader checks each leaf that it comes to, and that nothing lies between it and the place that was
- * sought.
+ * A corrupt page must not hide an event, which snapshots and backups would then lose permanently.
+ * The reader therefore checks each leaf that it visits, and that no entry was skipped between the
+ * requested position and that leaf.
  */
 #include "storage/mvcc/event.h"
 
@@ -13,12 +12,12 @@
 
 static int invalid_event(int64_t revision, struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
+    return sr_err_set(err, SR_CORRUPT, "revision %lld: invalid record", (long long)revision);
 }
 
 static int out_of_order(struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "log: events are not where they belong");
+    return sr_err_set(err, SR_CORRUPT, "log: events are out of order");
 }
 
 static bool is_before(const MDB_val *key, const uint8_t position[SR_LOG_KEY_BYTES])
@@ -39,8 +38,8 @@ static bool moves_before(struct sr_event_reader *reader, MDB_cursor_op move,
             sr_pages_leaf_ascends(key.mv_data, reader->decryptor->lmdb->page_bytes));
 }
 
-/* Whether @found, at the cursor, is really the first entry from @position on. A new leaf is looked
- * up again from the root: a wrong page number may have led there. */
+/* Whether @found, at the cursor, is really the first entry at or after @position. A new leaf is
+ * looked up again from the root, in case a corrupt page number led to it. */
 static bool is_first(struct sr_event_reader *reader, MDB_val found,
                      const uint8_t position[SR_LOG_KEY_BYTES])
 {
@@ -63,7 +62,7 @@ static bool is_first(struct sr_event_reader *reader, MDB_val found,
            mdb_cursor_get(cursor, &found, &data, MDB_SET) == 0;
 }
 
-/* Join the pieces of an event. @key and @data are its first piece. */
+/* Joins the chunks of an event. @key and @data are its first chunk. */
 static int join_chunks(struct sr_event_reader *reader, MDB_val key, MDB_val data,
                        struct sr_event *ret, struct sr_err *err)
 {
@@ -72,7 +71,7 @@ static int join_chunks(struct sr_event_reader *reader, MDB_val key, MDB_val data
     int status = 0;
 
     if (key.mv_size != sizeof(expected)) {
-        return sr_err_set(err, SR_CORRUPT, "log: a key of %zu bytes", key.mv_size);
+        return sr_err_set(err, SR_CORRUPT, "log: invalid key size %zu", key.mv_size);
     }
     version->mod_revision = (int64_t)sr_get_u64(key.mv_data);
     version->sub = sr_get_u32((const uint8_t *)key.mv_data + 8);

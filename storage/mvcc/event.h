@@ -16,19 +16,19 @@ struct sr_event {
 struct sr_event_reader {
     struct sr_decryptor *decryptor;
     MDB_cursor *cursor;      /* on the log table, in one read transaction */
-    uintptr_t checked_page;  /* its address, in pages */
+    uintptr_t checked_page;  /* address divided by page size */
     struct sr_buf record;    /* of the last event */
-    struct sr_record fields; /* of that */
+    struct sr_record fields; /* parsed from @record */
     struct sr_buf key;       /* its key */
     struct sr_buf plain;     /* its value */
 };
 
-/* Read the first event at or after (@revision, @sub). It is decrypted and checked: its header must
- * fit its place. SR_NOT_FOUND, without @err, when there is none; SR_CORRUPT, SR_KEY, SR_IO. */
+/* Reads, decrypts, and verifies the first event at or after (@revision, @sub); its header must
+ * match its position. SR_NOT_FOUND, without @err, if there is none; SR_CORRUPT, SR_KEY, SR_IO. */
 int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub,
                   struct sr_event *ret, struct sr_err *err);
-/* The same in two steps. The first one finds the name, and the place in @ret->version; nothing is
- * proved of them yet. The second one is needed only for events that matter. */
+/* The same in two steps. The first finds the name and the position (in @ret->version), neither yet
+ * authenticated. The second is needed only for events that the caller uses. */
 int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub,
                   struct sr_event *ret, struct sr_err *err);
 int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each table begins where the one before ended, and LMDB has everything before the oldest table. It
- * may have more, since a flush can come between taking the tables and opening the transaction: so
- * reading LMDB stops where the oldest table begins.
+ * Iterates over events in LMDB and then in the memtables, which cover consecutive revisions. LMDB
+ * may overlap them, because a flush can occur between referencing the memtables and opening the
+ * transaction, so reading from LMDB stops where the oldest memtable starts.
  */
 #include "storage/mvcc/events.h"
 
@@ -59,7 +59,7 @@ static bool is_wanted(const struct sr_events *events)
     return events->interval == NULL || sr_interval_contains(events->interval, events->key);
 }
 
-/* Take one step through @table. SR_AGAIN: the event there is not wanted, or the table has ended. */
+/* Advances one step in @table. SR_AGAIN: the event is filtered out, or the table is exhausted. */
 static int step_in_table(struct sr_events *events, const struct sr_memtable *table)
 {
     const struct sr_memtable_entry *entry =
@@ -90,7 +90,7 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
     int status = sr_event_find(reader, events->revision, events->sub, &event, err);
 
     if (status == SR_OK && event.version.mod_revision > last) {
-        status = sr_event_decrypt(reader, &event, err); /* or damage could pass for the end */
+        status = sr_event_decrypt(reader, &event, err); /* or corruption could look like the end */
     }
     if (status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last)) {
         move_to(events, last + 1, 0);

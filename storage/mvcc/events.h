@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The events of a store in the order in which they happened: every put and every delete, by
- * (revision, sub). They are read through a view, up to its revision. The newest ones come from the
- * memtables, older ones from LMDB.
+ * Iterates over the puts and deletes of a store in (revision, sub) order, up to the revision of a
+ * view. Recent events come from the memtables, older ones from LMDB.
  *
- * Reading costs the apply thread nothing, and nothing is queued. Whoever is slow keeps only a
- * place, and goes on from there in a later view.
+ * Reading costs the apply thread nothing, and nothing is queued. A slow reader keeps only its
+ * position and resumes there in a later view.
  */
 #ifndef SR_STORAGE_MVCC_EVENTS_H
 #define SR_STORAGE_MVCC_EVENTS_H
@@ -27,13 +26,13 @@ struct sr_events {
     struct sr_event_reader stored;
 };
 
-/* Begin at (@revision, @sub). With @interval, read only the events of its keys. The view and the
+/* Starts at (@revision, @sub), limited to the keys in @interval if it is not NULL. The view and the
  * bytes of the interval must stay valid until sr_events_close. */
 void sr_events_open(struct sr_events *events, struct sr_view *view, int64_t revision, uint32_t sub,
                     const struct sr_interval *interval);
-/* The next event. SR_NOT_FOUND, without @err: the view has no more. Then events->revision is the
- * one after the view's. SR_AGAIN: no work is left. Go on later, at (events->revision, events->sub).
- * Anything else: the store has failed. */
+/* Reads the next event. SR_NOT_FOUND, without @err: no more events; events->revision is then the
+ * view's revision + 1. SR_AGAIN: @work is exhausted; resume later at (events->revision,
+ * events->sub). Any other error means that the store has failed. */
 int sr_events_next(struct sr_events *events, struct sr_work *work, struct sr_err *err);
 void sr_events_close(struct sr_events *events); /* before its view */
 

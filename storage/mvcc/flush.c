@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writing a frozen memtable to LMDB. One transaction appends its records to the log table and
- * stores the applied index. So after a crash LMDB is complete up to one index, and the Raft log has
- * the rest. The index table follows in later transactions, slice by slice (index_buffer.h).
+ * Writes a frozen memtable to LMDB. One transaction appends its records to the log table and stores
+ * the applied index, so after a crash LMDB is complete up to that index and the Raft log has the
+ * rest. The index table is updated in batches by later transactions (index_buffer.h).
  */
 #include <string.h>
 
@@ -15,7 +15,7 @@
 #include "storage/mvcc/lmdb/record.h"
 #include "storage/mvcc/store_internal.h"
 
-/* With less free space than this, a failed write is blamed on a full disk. */
+/* Below this much free space, a failed write is attributed to a full disk. */
 #define DISK_FULL_BELOW_BYTES (UINT64_C(1) << 20)
 
 /* The transaction that is being written. */
@@ -32,7 +32,7 @@ struct flush {
     int64_t limit;   /* how far compaction may go */
 };
 
-/* Append @record to the log table, cut into pieces. */
+/* Appends @record to the log table in chunks. */
 static int put_chunks(MDB_cursor *cursor, const struct sr_version *version, struct sr_bytes record,
                       struct sr_err *err)
 {
@@ -84,7 +84,7 @@ static int put_log(struct flush *flush, struct sr_err *err)
         return sr_lmdb_failed(status, "write log", err);
     }
     for (; status == SR_OK && entry != NULL; entry = sr_memtable_log_next(entry)) {
-        /* A start takes later ones for damage. */
+        /* Startup treats later revisions as corruption. */
         sr_check(entry->version.mod_revision <= flush->state.revision);
         status = put_record(flush, cursor, entry, &plain, err);
     }
@@ -174,8 +174,8 @@ static int commit(struct flush *flush, struct sr_err *err)
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "commit", err);
 }
 
-/* The transaction is committed. Collect the headers of the memtable; then new views no longer need
- * it. */
+/* After the commit, moves the memtable's headers to the index buffer, so that new views no longer
+ * need the memtable. */
 static void finish_flush(struct flush *flush)
 {
     struct sr_store *store = flush->store;
@@ -215,14 +215,14 @@ static void finish_flush(struct flush *flush)
     sr_memtable_unref(memtable);
 }
 
-/* When a disk becomes full, a write is cut short first, and LMDB reports that as EIO, as it does
- * for a broken disk. Trying again is safe: nothing refers to the pages of a failed transaction, and
- * the next one writes them all again. If the disk is really broken, the next try shows it. */
+/* Detects a full disk, which first causes a short write that LMDB reports as EIO, like a disk
+ * failure. Retrying is safe: nothing refers to the pages of a failed transaction, and the next one
+ * rewrites them all. If the disk has really failed, the retry reveals it. */
 static int classify_short_write(struct sr_store *store, int status, struct sr_err *err)
 {
     if (status == SR_IO && sr_store_measure_disk(store) &&
         (uint64_t)sr_gauge_read(&store->metrics.disk_free_bytes) < DISK_FULL_BELOW_BYTES) {
-        return sr_err_set(err, SR_NO_SPACE, "a write was cut short");
+        return sr_err_set(err, SR_NO_SPACE, "short write");
     }
     return status;
 }
@@ -259,7 +259,7 @@ int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
 {
     int status = SR_OK;
 
-    (void)sr_index_buffer_rotate(store, &store->index_buffer, true); /* no table is let go here */
+    (void)sr_index_buffer_rotate(store, &store->index_buffer, true); /* releases no table */
     while (status == SR_OK && store->index_buffer.flushing != NULL) {
         struct flush flush = {.store = store,
                               .state = store->durable,
@@ -271,7 +271,7 @@ int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
             break;
         }
         finish_flush(&flush);
-        /* Go on with the headers that were collected meanwhile. */
+        /* Continue with the headers buffered in the meantime. */
         (void)sr_index_buffer_rotate(store, &store->index_buffer, true);
     }
     return status;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The value "state" of the table `meta`: the state at the applied index, and how far compaction and
- * the index have come.
+ * Encodes the "state" value of the `meta` table: the state at the applied index, and the progress
+ * of compaction and indexing.
  *
- *   applied index u64, revision u64, compact revision u64, hash 32,
- *   compaction: target u64, cursor revision u64, cursor sub u32; indexed revision u64,
- *   term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX,
- *   table digests (table_digest.h): key 16, a sum u64 for each table
+ *    applied index u64, revision u64, compact revision u64, hash 32,
+ *    compaction: target u64, cursor revision u64, cursor sub u32; indexed revision u64,
+ *    term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX,
+ *    table digests (table_digest.h): key 16, a sum u64 for each table
  */
 #include <string.h>
 
@@ -70,7 +70,7 @@ static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_s
         compaction.target > state.compact_revision || compaction.cursor_rev < 0 || indexed < 1 ||
         indexed > state.revision || state.configuration_size > SR_CONFIGURATION_BYTES_MAX ||
         state.configuration_index > state.applied_index) {
-        return sr_err_set(err, SR_CORRUPT, "meta: impossible state");
+        return sr_err_set(err, SR_CORRUPT, "meta: invalid state");
     }
     memcpy(state.configuration, in + 102, state.configuration_size);
     *ret_state = state;

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The versions of keys: how the files in storage/state/ read and write them. Only for use inside
- * storage/.
+ * Declares how storage/state/ reads and writes key versions. For use inside storage/ only.
  *
- * Every put and every delete makes a version, which never changes: (key, revision, sub). A reader
- * at some revision sees the newest version at or below it. If that one is a tombstone, the key does
- * not exist. Neither does a key of a hidden subject (hidden.h).
+ * Every put and delete creates an immutable version, identified by (key, revision, sub). A reader
+ * at a revision sees the newest version at or below it. The key does not exist if that version is a
+ * tombstone, or if it belongs to a hidden subject (hidden.h).
  */
 #ifndef SR_STORAGE_MVCC_MVCC_H
 #define SR_STORAGE_MVCC_MVCC_H
@@ -18,15 +17,15 @@ struct sr_version {
     int64_t mod_revision;
     int64_t version; /* 1 at creation */
     int64_t lease;
-    uint32_t sub;        /* place within its revision */
+    uint32_t sub;        /* position within its revision */
     uint32_t value_size; /* of the plaintext */
     bool tombstone;      /* then create_revision and version are 0 */
-    bool encrypted;      /* the value is, under the key of its subject (subject_value.h) */
+    bool encrypted;      /* the value is encrypted with its subject's key (subject_value.h) */
 };
 
-/* How much work may still be done. Each name looked at counts as one; reading a value counts as one
- * more for each KiB. A deleted key counts too, but only if it was deleted after @compacted: older
- * tombstones are still there on some nodes and gone on others. */
+/* A work budget. Each key examined costs one unit, and reading a value one more per KiB. A deleted
+ * key counts only if it was deleted after @compacted, because older tombstones still exist on some
+ * nodes but not on others. */
 struct sr_work {
     size_t left;
     int64_t compacted; /* -1: all count */
@@ -74,10 +73,10 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
  * after sr_scan_position. */
 int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
                  struct sr_version *ret_version, struct sr_err *err);
-/* The last name that the scan has looked at; empty if there is none yet. Valid until the next
+/* Returns the last key examined, or an empty one if there is none yet. Valid until the next
  * call. */
 struct sr_bytes sr_scan_position(const struct sr_scan *scan);
-void sr_scan_close(struct sr_scan *scan); /* before its view; NULL is fine */
+void sr_scan_close(struct sr_scan *scan); /* before its view; accepts NULL */
 
 /* ---- Writing, on the apply thread inside sr_store_apply ---- */
 
@@ -89,14 +88,14 @@ struct sr_view *sr_writer_view(struct sr_store *store);
 #define SR_PREFETCH_KEYS_MAX 16
 /* A hint: these keys, SR_PREFETCH_KEYS_MAX at most, are about to be looked up. */
 void sr_writer_prefetch(struct sr_store *store, const struct sr_bytes *keys, size_t count);
-/* A hint: @key will be looked up in a later batch. The caller ends the writer's view. */
+/* Hints that @key will be looked up in a later batch. The caller closes the writer's view. */
 void sr_writer_prefetch_lookup(struct sr_store *store, struct sr_bytes key);
 
 /* Add a version to the active memtable. Other threads see it only once its revision is published.
  * Key and value are copied. */
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,
                    const struct sr_version *version);
-/* The version that was added last took its key from @lease. 0: from none. */
+/* Records that the last added version detached its key from @lease (0: none). */
 void sr_writer_detach(struct sr_store *store, int64_t lease);
 
 #endif

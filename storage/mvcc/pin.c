@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Pins keep versions from being removed. Whoever reads the state in several slices, each with its
- * own view, needs all versions to stay until the end. While a pin exists, compaction waits, and no
- * forgotten request id is deleted. A pin expires after SR_SNAPSHOT_PIN_MS_MAX, or when the disk
- * runs short. Its owner must then start again.
+ * Implements pins, which protect versions while a reader works through the state in several
+ * batches, each with its own view. While a pin is held, compaction pauses and expired request IDs
+ * are not deleted. A pin expires after SR_SNAPSHOT_PIN_MS_MAX or when disk space runs low; its
+ * owner must then restart.
  *
- *   sr_pin_begin ── waits for a removing transaction, if there is one ──► held ──► sr_pin_end
+ *    sr_pin_begin ── waits for a removing transaction, if there is one ──► held ──► sr_pin_end
  *
  * A flush calls sr_pin_remove_begin before its transaction. If a pin is held, the transaction
  * removes nothing. Otherwise new pins wait until sr_pin_remove_end.
  *
- * Compaction can also be asked to keep everything after some revision (sr_store_keep_after). This
- * has bounds as well, so whoever asks must check that the versions are still there.
+ * sr_store_keep_after makes compaction retain everything after a revision. That is bounded too, so
+ * the caller must check that the versions still exist.
  */
 #include "base/check.h"
 #include "base/clock.h"
@@ -37,7 +37,7 @@ int sr_pin_begin(struct sr_store *store, struct sr_pin *pin, struct sr_err *err)
             pthread_cond_wait(&store->removed, &store->mutex);
         }
     } else {
-        status = sr_err_set(err, SR_LIMIT, "%zu images are being read", count);
+        status = sr_err_set(err, SR_LIMIT, "too many snapshot readers (%zu)", count);
     }
     pthread_mutex_unlock(&store->mutex);
     return status;
@@ -49,7 +49,7 @@ void sr_pin_end(struct sr_store *store, struct sr_pin *pin)
 
     pthread_mutex_lock(&store->mutex);
     while (*link != pin) {
-        sr_check(*link != NULL); /* it was never begun, or has ended */
+        sr_check(*link != NULL); /* the pin is not held */
         link = &(*link)->next;
     }
     *link = pin->next;

@@ -152,7 +152,7 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
         }
         /* Copy the key: its source may move on while the caller still uses it. */
         if (key.size >= scan->key_bytes.capacity) {
-            sr_buf_wipe(&scan->key_bytes); /* growing would leave a copy of the last key behind */
+            sr_buf_wipe(&scan->key_bytes); /* reallocation would leave a copy of the last key */
         }
         sr_buf_clear(&scan->key_bytes);
         sr_buf_append(&scan->key_bytes, key.data, key.size);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Moves a cursor through the index. It steps over a few older versions of a name one by one, and
- * searches the tree again when there are more. At a link it goes to the link's group, and at the
- * end of that back to the row after the link.
+ * Moves a cursor through the index. It steps over a few older versions of a name, and seeks again
+ * when there are more. At a link it descends into the link's group, and afterward returns to the
+ * row after the link.
  */
 #include "storage/mvcc/scan_lmdb.h"
 
@@ -22,15 +22,13 @@ static int seek(struct sr_lmdb_scan *scan, MDB_val *key, MDB_val *encrypted, int
     return sr_index_lookup_seek(scan->view, scan->cursor, key, encrypted, &version, ret_status);
 }
 
-/* Authenticate the entry (@key, @encrypted) at the cursor, and make it the current place and
- * version.
- */
+/* Authenticates the entry (@key, @encrypted) at the cursor and makes it the current one. */
 static int load_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_val *encrypted)
 {
     struct sr_view *view = scan->view;
 
     if (!sr_index_page_is_intact(view, key)) {
-        return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
+        return sr_err_set(&view->err, SR_CORRUPT, "index: corrupt page");
     }
     int status = sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version,
                                       &view->err);
@@ -41,7 +39,7 @@ static int load_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_v
     return status;
 }
 
-/* Decrypt the name at the current place, which the scan then returns. */
+/* Decrypts the name at the current position, which the scan then returns. */
 static int decode_name(struct sr_lmdb_scan *scan)
 {
     int status = sr_name_decrypt(
@@ -72,7 +70,7 @@ static bool is_in_group(const struct sr_lmdb_scan *scan)
            memcmp(scan->position.bytes, scan->group, SR_GROUP_BYTES) == 0;
 }
 
-/* The current place is a link. Move it to the beginning of its group. */
+/* Moves the current position from a link to the start of its group. */
 static void enter_group(struct sr_lmdb_scan *scan)
 {
     sr_buf_append(&scan->links, scan->position.bytes, SR_LINK_BYTES);
@@ -82,7 +80,7 @@ static void enter_group(struct sr_lmdb_scan *scan)
     sr_idx_key_set_first(&scan->position);
 }
 
-/* Move the current place behind the link of its group. */
+/* Moves the current position past the link of its group. */
 static void leave_group(struct sr_lmdb_scan *scan)
 {
     scan->links.size -= SR_LINK_BYTES;
@@ -157,8 +155,8 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
     if (code != 0) {
         return sr_lmdb_failed(code, "open scan", &view->err);
     }
-    /* No stored name is as long as this bound. Cut it: the names after the bound are those after
-     * its first SR_KEY_BYTES_MAX bytes. */
+    /* No stored name is as long as this bound, so truncate it: the names after the bound are those
+     * after its first SR_KEY_BYTES_MAX bytes. */
     if (begin.size > SR_KEY_BYTES_MAX) {
         begin.size = SR_KEY_BYTES_MAX;
         above = true;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One slice of a scrub. An old copy of a page is authentic in itself, but it makes index and log
- * differ. To look up each version in the other table would read the disk at random. So the hashes
- * of the versions are added up instead: the sums must be equal, and the sum of the log must be its
- * digest (table_digest.h). One running balance tests both.
+ * Runs one batch of a scrub. A stale copy of a page is authentic by itself, but makes the index and
+ * the log differ. Looking up each version in the other table would cause random reads, so version
+ * hashes are summed instead: both sums must be equal, and the log's must equal its digest
+ * (table_digest.h). One running balance tests both.
  */
 #include "storage/mvcc/scrub.h"
 
@@ -21,7 +21,7 @@
 
 struct batch {
     const struct sr_lmdb *lmdb;
-    struct sr_scrub after; /* the position, if this slice succeeds */
+    struct sr_scrub after; /* the position, if this batch succeeds */
     struct sr_live_pages pages;
     struct sr_decryptor decryptor;
     uint64_t limit_bytes;
@@ -32,10 +32,11 @@ struct batch {
     struct sr_audit_span audit;
     struct sr_table_digests digests;
     uint64_t audit_checked; /* the last entry in the checked pages */
-    struct sr_buf events;   /* the places of those in the checked pages, SR_LOG_EVENT_BYTES each */
+    struct sr_buf
+        events; /* positions of the events in the checked pages, SR_LOG_EVENT_BYTES each */
 };
 
-/* Identifies the position of compaction. The key is no secret. */
+/* Identifies the position of compaction. The hash key is not secret. */
 static uint64_t hash_of(const struct sr_compaction *compaction)
 {
     static const uint8_t key[SR_SIPHASH_KEY_BYTES] = {0};
@@ -58,7 +59,7 @@ static uint64_t digest_of(const struct batch *batch, const struct sr_version *ve
 
 /* ---- Entries ---- */
 
-/* End the slice before @key if it has done its share, which is at least one entry. */
+/* Stops the batch before @key once its budget is spent, after at least one entry. */
 static int visit_any(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct batch *batch = arg;
@@ -98,15 +99,15 @@ static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, s
     return status;
 }
 
-/* Only note the event: LMDB may read it when the pages of all its pieces, and of the entry behind
- * them, are checked. So a slice never ends within an event. */
+/* Only records the event, because LMDB may read it only after the pages of all its chunks, and of
+ * the next entry, are checked. A batch therefore never stops within an event. */
 static int visit_chunk(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct batch *batch = arg;
     struct sr_buf *events = &batch->events;
 
     if (key.size < SR_LOG_EVENT_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "a key of %zu bytes", key.size);
+        return sr_err_set(err, SR_CORRUPT, "invalid key size %zu", key.size);
     }
     if (events->size > 0 && memcmp(events->data + events->size - SR_LOG_EVENT_BYTES, key.data,
                                    SR_LOG_EVENT_BYTES) == 0) {
@@ -119,7 +120,7 @@ static int visit_chunk(void *arg, struct sr_bytes key, struct sr_bytes value, st
     return status;
 }
 
-/* Authenticate the events that were noted. @ret_last is the revision of the last one, if any. */
+/* Authenticates the recorded events. @ret_last is the revision of the last one, if any. */
 static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *err)
 {
     struct sr_event_reader reader = {.decryptor = &batch->decryptor};
@@ -141,7 +142,7 @@ static int read_events(struct batch *batch, int64_t *ret_last, struct sr_err *er
                 status = sr_links_verify(batch->lmdb, batch->pages.txn, reader.fields.links, err);
             }
         } else if (status == SR_OK || status == SR_NOT_FOUND) {
-            status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is not where it belongs",
+            status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is out of order",
                                 (long long)revision);
         }
     }
@@ -163,7 +164,7 @@ static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, st
     return status;
 }
 
-/* Follow the audit log through the checked pages, which begin at @from. After the last of them it
+/* Verifies the audit chain through the checked pages, starting at @from. After the last page it
  * must be at its head. */
 static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, struct sr_err *err)
 {
@@ -173,8 +174,9 @@ static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, 
     struct sr_audit_block block;
     uint64_t first = from.size == 8 ? sr_get_u64(from.data) : 0;
     if (batch->audit_checked > span->head.number) {
-        (void)sr_audit_corrupt(err, span->head.number + 1,
-                               "replayed, or the head was set back: there are blocks behind it");
+        (void)sr_audit_corrupt(
+            err, span->head.number + 1,
+            "replayed, or the head was rolled back: blocks exist after the head");
         return sr_err_prefix(err, "audit log");
     }
     int status =
@@ -189,8 +191,8 @@ static int read_blocks(struct batch *batch, struct sr_bytes from, bool is_last, 
 
 /* ---- Tables ---- */
 
-/* The index comes first: there, damage hides a key most easily. Each slice checks `meta` and
- * `epoch`. */
+/* The index is checked first, because corruption there most easily hides a key. Every batch checks
+ * `meta` and `epoch`. */
 static const struct table {
     const char *name;
     struct sr_pages_visitor visitor;
@@ -204,7 +206,7 @@ static const struct table {
 };
 #define TABLES (sizeof(tables) / sizeof(tables[0]))
 
-/* Up to `indexed`, index and log change by compaction alone. After that the sums say nothing. */
+/* Up to `indexed`, only compaction changes the index and log; if it has run, the sums are void. */
 static int load_state(struct batch *batch, struct sr_err *err)
 {
     struct sr_scrub *scrub = &batch->after;
@@ -251,7 +253,7 @@ static int walk_table(struct batch *batch, const struct sr_scrub *from, struct s
         status = read_blocks(batch, visitor.from, walked == SR_OK, err);
     }
     batch->after.done_bytes += file->read_bytes - before_bytes;
-    /* The log may grow faster than it is checked: do not run after its end. */
+    /* The log may grow faster than it is checked, so stop at the pass's starting revision. */
     if (walked == SR_OK || last > batch->after.revision) {
         batch->after.table++;
         batch->after.key_size = 0;
@@ -259,8 +261,8 @@ static int walk_table(struct batch *batch, const struct sr_scrub *from, struct s
     return status;
 }
 
-/* Each slice reads the free list first. Where that is long, the slice does as much again of its
- * real work, or a pass would hardly move. */
+/* Each batch reads the free list first. If that is long, the batch does an equal amount of real
+ * work, or a pass would barely advance. */
 static void set_budget(struct batch *batch, uint64_t bytes_max, uint64_t start_ns)
 {
     uint64_t spent_bytes = batch->pages.file.read_bytes;
@@ -289,8 +291,8 @@ int sr_scrub_step(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes
     status = status == SR_OK ? load_state(&batch, err) : status;
     status = status == SR_OK ? walk_table(&batch, scrub, err) : status;
     if (status == SR_OK && batch.after.table == TABLES && batch.after.balance != 0) {
-        status =
-            sr_err_set(err, SR_CORRUPT, "index and log do not have the versions that were written");
+        status = sr_err_set(err, SR_CORRUPT,
+                            "index and log do not contain the versions that were written");
     }
     *ret_bytes = batch.pages.file.read_bytes;
     sr_buf_close(&batch.events);

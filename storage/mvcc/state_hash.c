@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Feeds each event to SHA-256 as a kind byte and its fields. The first failure is kept, and the end
- * of the link reports it.
+ * Feeds each event to SHA-256 as a kind byte and its fields. A failure is sticky, and
+ * sr_statehash_end reports it.
  */
 #include "storage/mvcc/state_hash.h"
 
@@ -12,7 +12,7 @@ enum {
     EVENT_PUT = 1,
     EVENT_DELETE = 2,
     EVENT_COMPACTION = 3,
-    /* 4 and 5 are events of parts (storage/state/system_records.c), as others may be. */
+    /* 4 and 5, among others, are system record events (storage/state/system_records.c). */
     EVENT_LEASE = 6,
     EVENT_ENCRYPTED_PUT = 12
 };

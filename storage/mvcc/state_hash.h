@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The state hash (P5): a chain of SHA-256 hashes. Each revision, each compaction and each change of
- * a replicated part (storage/mvcc/system_record.h) adds a link:
+ * Computes the state hash (P5), a SHA-256 chain. Each revision, compaction, and system record
+ * change (storage/mvcc/system_record.h) adds a link:
  *
- *   H' = SHA-256(H || revision || events of the revision, in order)
+ *    H' = SHA-256(H || revision || events of the revision, in order)
  *
- * The links cover names, values and metadata in the clear. So two nodes that applied the same
- * entries have the same hash, although their encryption keys differ. One thread at a time.
+ * The links cover plaintext names, values, and metadata, so two nodes that applied the same entries
+ * have the same hash although their encryption keys differ. One thread at a time.
  */
 #ifndef SR_STORAGE_MVCC_STATE_HASH_H
 #define SR_STORAGE_MVCC_STATE_HASH_H
@@ -19,7 +19,7 @@
 struct sr_statehash;
 
 struct sr_statehash *sr_statehash_new(void);
-void sr_statehash_free(struct sr_statehash *hash); /* NULL is fine */
+void sr_statehash_free(struct sr_statehash *hash); /* accepts NULL */
 
 /* Begin a link after @previous. If OpenSSL fails, sr_statehash_end reports it. */
 void sr_statehash_begin(struct sr_statehash *hash, const uint8_t previous[SR_STATE_HASH_BYTES],
@@ -27,10 +27,10 @@ void sr_statehash_begin(struct sr_statehash *hash, const uint8_t previous[SR_STA
 void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct sr_bytes value,
                         const struct sr_version *version);
 void sr_statehash_compaction(struct sr_statehash *hash, int64_t compact_revision);
-/* Add a change of a part. @event is from the part's row (storage/mvcc/system_record.h), @record is
- * the new packed record. */
+/* Adds a system record change. @event is from the record's type (storage/mvcc/system_record.h), and
+ * @record is the new packed record. */
 void sr_statehash_system_record(struct sr_statehash *hash, uint8_t event, struct sr_bytes record);
-/* Add that @lease was granted, or has @revoked. */
+/* Adds the grant of @lease, or its revocation if @revoked. */
 void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease, bool revoked);
 /* SR_CRYPTO. */
 int sr_statehash_end(struct sr_statehash *hash, uint8_t ret_hash[SR_STATE_HASH_BYTES],

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the threads of a store share: the published state, the freezing of the active memtable, and
- * the failure that stops the store.
+ * Manages the state that a store's threads share: publishing, freezing the active memtable, and the
+ * sticky failure.
  */
 #include "storage/mvcc/store.h"
 

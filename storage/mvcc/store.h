@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The replicated state: a map from keys to their versions. New versions go to a memtable in memory
- * and are flushed to LMDB later. All values are encrypted there.
+ * Stores the replicated state: a map from keys to their versions. New versions go to a memtable and
+ * are later flushed to LMDB, where all values are encrypted.
  *
- *   apply(index, batch) ──► active memtable ──freeze──► frozen memtable ──flush──► LMDB
- *                                  ▲                          ▲                      ▲
- *                                  └──────────── view: newest version wins ──────────┘
+ *    apply(index, batch) ──► active memtable ──freeze──► frozen memtable ──flush──► LMDB
+ *                                   ▲                          ▲                      ▲
+ *                                   └──────────── view: newest version wins ──────────┘
  *
  * Threads: one *apply thread* calls sr_store_apply and sr_store_freeze. One *flush thread* calls
- * sr_store_flush. Any thread opens views and reads counters. One thread may also do all of it in
- * turn, as the simulator does. The store knows nothing of libuv or Raft.
+ * sr_store_flush. Any thread may open views and read counters. A single thread may also take all
+ * roles, as the simulator does. The store does not depend on libuv or Raft.
  *
  * Invariants:
- *   1. The same entries in the same order give the same state hash on every node.
- *   2. An entry is applied once: at or below the applied index it is skipped.
- *   3. A view sees whole revisions only, and all revisions up to its own.
- *   4. LMDB always holds the complete state at one applied index, and that index with it.
- *   5. After SR_IO, SR_CORRUPT or SR_CRYPTO the store has failed and refuses everything (P7).
+ *    1. The same entries in the same order give the same state hash on every node.
+ *    2. An entry is applied once: at or below the applied index it is skipped.
+ *    3. A view sees only complete revisions, and all revisions up to its own.
+ *    4. LMDB always holds the complete state at one applied index, together with that index.
+ *    5. After SR_IO, SR_CORRUPT, or SR_CRYPTO the store has failed and rejects all calls (P7).
  */
 #ifndef SR_STORAGE_MVCC_STORE_H
 #define SR_STORAGE_MVCC_STORE_H
@@ -39,7 +39,7 @@ struct sr_store_options {
     const struct sr_keyring *keyring;
     uint64_t cluster_id;
     uint64_t member_id;
-    bool must_exist;   /* refuse an empty database: data was lost */
+    bool must_exist;   /* reject an empty database, which means data loss */
     bool is_read_only; /* the open changes nothing; only reads may follow. Needs must_exist */
     size_t map_bytes;  /* LMDB's map; 0: 1 TiB, 16 GiB under AddressSanitizer */
     size_t memtable_entries_max;     /* 0: SR_MEMTABLE_ENTRIES_MAX */
@@ -47,11 +47,11 @@ struct sr_store_options {
     size_t index_buffer_entries_max; /* 0: SR_INDEX_BUFFER_ENTRIES_MAX */
     size_t timed_requests_max;       /* 0: SR_DEDUP_TIMED_ENTRIES_MAX; the same on all nodes */
     unsigned feature_level;          /* apply fails above this level; 0: SR_FEATURE_LEVEL */
-    uint64_t memory_bytes;           /* that may cache the file (read_ahead.h); 0: not known */
+    uint64_t memory_bytes;           /* available to cache the file (read_ahead.h); 0: unknown */
     uint64_t disk_reserve_bytes;     /* with less free space, sr_store_has_space is false */
     uint64_t quota_bytes;            /* likewise with more bytes in use; 0: no quota */
-    /* Of a larger file the open checks only what it needs, and the caller must scrub (scrub.h).
-     * 0: it checks every page of any file. */
+    /* For a larger file, opening checks only what it needs, and the caller must scrub (scrub.h). 0:
+     * always check every page. */
     uint64_t check_bytes_max;
 };
 
@@ -62,8 +62,8 @@ struct sr_store_options {
  * (newer), SR_CORRUPT, SR_IO, SR_NO_SPACE. */
 int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
                   struct sr_err *err);
-/* Close the store. All views must be closed before. Changes that were not flushed are in the Raft
- * log. NULL is fine. */
+/* Closes @store, which may be NULL. Close all views first. Unflushed changes remain in the Raft
+ * log. */
 void sr_store_close(struct sr_store *store);
 /* Check that the directory still holds the open database. Errors as for sr_file_verify_open. Any
  * thread that may block. */
@@ -78,8 +78,8 @@ struct sr_outcome {
     enum sr_api_error error;
     int64_t revision;   /* for the response header */
     uint64_t term;      /* of the batch */
-    struct sr_buf body; /* the packed response without its header; the receiver takes it over by
-                           zeroing it here, otherwise it is freed after the call */
+    struct sr_buf body; /* packed response without header; the receiver takes ownership by zeroing
+                           it, otherwise it is freed after the call */
 };
 
 struct sr_outcome_sink {
@@ -90,29 +90,29 @@ struct sr_outcome_sink {
     void *arg;
 };
 
-/* Apply the log entry @index, a batch of commands (proto/batch.h). Skipped if it was applied
- * before. Readers see its changes before this returns, and outcomes are delivered after that.
+/* Applies the log entry @index, a batch of commands (proto/batch.h), unless it was already applied.
+ * Its changes become visible to readers before this returns, and before outcomes are delivered.
  *
- * What a command asks for never makes this fail: an error is the command's outcome. Bytes that are
- * no command in any version are skipped. SR_FORMAT for a batch of a newer version, and any storage
- * failure, are fatal to the node. */
+ * A command that fails reports the error in its outcome; this call still succeeds. Bytes that are
+ * not a valid command in any version are skipped. SR_FORMAT for a batch from a newer version, and
+ * any storage failure, are fatal to the node. */
 int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, size_t size,
                    const struct sr_outcome_sink *sink, struct sr_err *err);
-/* A hint: this batch is on its way to the disks. The keys of its puts are looked up meanwhile, so
- * that sr_store_apply need not. It changes nothing, and any bytes are safe. */
+/* Looks up the keys of this batch's puts while the batch is being persisted, to speed up
+ * sr_store_apply. This is only a hint: it changes no state, and any input is safe. */
 void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size);
-/* Whether that would have been worth it for the last batch. Any thread. */
+/* Whether prefetching would have helped the last batch. Any thread. */
 bool sr_store_wants_prefetch(const struct sr_store *store);
 /* An entry of @term without commands (a barrier). It only advances the applied index. */
 int sr_store_apply_empty(struct sr_store *store, uint64_t index, uint64_t term, struct sr_err *err);
-/* A configuration entry, which says who votes. @data is in libraft's format, which the store does
- * not read. The store keeps a copy, as a snapshot must contain the configuration at its index.
- * SR_FORMAT when it is longer than SR_CONFIGURATION_BYTES_MAX. */
+/* Applies a Raft configuration entry. @data is in libraft's format and opaque to the store, which
+ * keeps a copy because a snapshot must contain the configuration at its index. SR_FORMAT if it is
+ * longer than SR_CONFIGURATION_BYTES_MAX. */
 int sr_store_apply_configuration(struct sr_store *store, uint64_t index, uint64_t term,
                                  const uint8_t *data, size_t size, struct sr_err *err);
 
-/* Ring the bells that are set, if the revision has changed since the last call. Call it after the
- * answers are on their way, which come first. */
+/* Fires the armed notifiers if the revision has changed since the last call. Call it after
+ * dispatching results, which take priority. */
 void sr_store_notify(struct sr_store *store);
 
 /* Whether the active memtable is full while the frozen one is still being flushed. The apply thread
@@ -124,13 +124,13 @@ bool sr_store_freeze(struct sr_store *store, bool force);
 
 /* ---- flush thread ---- */
 
-/* Write one synced LMDB transaction: the frozen memtable, the applied index, a slice of the index
- * buffer, and a slice of any pending compaction. Does nothing if there is nothing to write. After
- * SR_NO_SPACE the caller may try again; any other error fails the store. */
+/* Writes one synced LMDB transaction: the frozen memtable, the applied index, a batch of the index
+ * buffer, and a batch of any pending compaction. Does nothing if there is nothing to write. After
+ * SR_NO_SPACE the caller may retry; any other error fails the store. */
 int sr_store_flush(struct sr_store *store, struct sr_err *err);
 /* Whether compaction or the index has more work. Call sr_store_flush again then. */
 bool sr_store_has_work(const struct sr_store *store);
-/* Whether compaction has. */
+/* Whether compaction has more work. */
 bool sr_store_compaction_pending(const struct sr_store *store);
 
 /* ---- any thread ---- */
@@ -144,7 +144,7 @@ int64_t sr_store_compact_revision(const struct sr_store *store); /* -1: never co
 bool sr_store_has_space(const struct sr_store *store);
 /* The oldest data key that the store needs: the one that was active when it was created. */
 uint32_t sr_store_oldest_key(const struct sr_store *store);
-/* How many values it has sealed since it was opened. */
+/* Returns the number of values encrypted since the store was opened. */
 uint64_t sr_store_encrypted_count(const struct sr_store *store);
 /* Set the size budget of the audit log, from the next flush on. 0: half of the size limit. */
 void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes);
@@ -157,14 +157,14 @@ int sr_store_failure(const struct sr_store *store, struct sr_err *err);
 void sr_store_state_hash(struct sr_store *store, uint8_t ret_hash[32], int64_t *ret_revision,
                          uint64_t *ret_index);
 
-/* Where the state stands in the log. A log that starts after this point needs these values. */
+/* The store's position in the Raft log. A log that starts after this point needs these values. */
 struct sr_store_point {
     uint64_t index;
     uint64_t term; /* of that entry */
     uint64_t configuration_index;
     int64_t revision;
     int64_t compact_revision;
-    struct sr_buf configuration; /* the caller's to close */
+    struct sr_buf configuration; /* the caller closes it */
     uint8_t state_hash[32];
 };
 /* The point that new views see. Index 0: nothing was applied yet. */
@@ -178,21 +178,21 @@ struct sr_store_check {
     uint8_t hash[32];
 };
 
-/* Ask compaction to keep everything after @revision in LMDB. Nobody can read these versions any
- * more, but a backup still has to copy them. Compaction stops waiting when the disk runs short,
- * when more than SR_KEEP_REVISIONS_MAX revisions are kept, or when this call was not repeated for
+/* Makes compaction retain everything after @revision in LMDB. Clients can no longer read these
+ * versions, but a backup still has to copy them. Retention stops when disk space runs low, when
+ * more than SR_KEEP_REVISIONS_MAX revisions are kept, or when this call is not repeated within
  * SR_KEEP_MS_MAX. INT64_MAX: keep nothing. Any thread. */
 void sr_store_keep_after(struct sr_store *store, int64_t revision);
 
-/* A bell tells a thread once that there is a new revision: it posts its mail to the thread's
- * mailbox. To miss nothing, set the bell first, and then look at what there is. */
+/* A one-shot notification of a new revision, posted as @msg to @mailbox. To avoid missing a
+ * revision, arm the notifier first and then read the store. */
 struct sr_store_notifier {
     struct sr_store_notifier *next;
     struct sr_mailbox *mailbox;
     struct sr_msg msg;
     atomic_bool is_armed;
 };
-/* The bell must stay there for as long as entries are applied. */
+/* @notifier must stay valid for as long as entries are applied. */
 void sr_store_add_notifier(struct sr_store *store, struct sr_store_notifier *notifier);
 static inline void sr_store_notifier_arm(struct sr_store_notifier *notifier)
 {
@@ -200,8 +200,8 @@ static inline void sr_store_notifier_arm(struct sr_store_notifier *notifier)
 }
 
 struct sr_store_metrics {
-    struct sr_histogram apply_duration;  /* a batch */
-    struct sr_histogram flush_duration;  /* a transaction, with its commit */
+    struct sr_histogram apply_duration;  /* per batch */
+    struct sr_histogram flush_duration;  /* per transaction, including its commit */
     struct sr_histogram commit_duration; /* the commit alone */
     struct sr_counter puts;
     struct sr_counter deletes;
@@ -209,22 +209,23 @@ struct sr_store_metrics {
     struct sr_counter leases_granted;
     struct sr_counter leases_revoked; /* by clients */
     struct sr_counter leases_expired;
-    struct sr_counter prefetch_lookups;         /* searches in LMDB that apply was spared */
-    struct sr_counter apply_skipped;            /* skipped: no command in any version */
-    struct sr_counter subject_decrypt_failures; /* no key opens them, though nobody erased it */
+    struct sr_counter prefetch_lookups; /* LMDB searches saved by prefetching */
+    struct sr_counter apply_skipped;    /* not a valid command in any version */
+    struct sr_counter
+        subject_decrypt_failures; /* values that fail to decrypt but were not erased */
     struct sr_counter flushed_entries;
     struct sr_counter scrub_bytes;
-    struct sr_gauge scrub_percent;     /* of the pass that runs; 100: none does */
-    struct sr_gauge scrub_completed_s; /* when the last one ended, since 1970; 0: never */
+    struct sr_gauge scrub_percent;     /* of the current pass; 100 if none is running */
+    struct sr_gauge scrub_completed_s; /* Unix time of the last completed pass; 0: never */
     struct sr_gauge audit_bytes;       /* of the audit log in LMDB */
     struct sr_gauge audit_entries;     /* this and the next two: sr_audit_update_metrics */
     struct sr_gauge audit_enabled;
     struct sr_gauge audit_policy_incomplete;
-    struct sr_gauge subjects, subjects_bytes; /* that have a key; memory for them */
+    struct sr_gauge subjects, subjects_bytes; /* subjects with a key; their memory */
     struct sr_counter erasure_requests;
     struct sr_gauge hidden_subjects;
     struct sr_gauge erasures_pending;
-    struct sr_gauge erasure_problems; /* targets that have one */
+    struct sr_gauge erasure_problems; /* backup targets with a problem */
     struct sr_gauge open_views;
     struct sr_gauge memtable_entries; /* active and frozen */
     struct sr_gauge memtable_bytes;
@@ -234,8 +235,8 @@ struct sr_store_metrics {
     struct sr_gauge in_use_bytes;                     /* of these, what is not free */
     struct sr_gauge limit_bytes;                      /* with more in use, puts are rejected */
     struct sr_gauge audit_budget_bytes;
-    struct sr_gauge keys; /* versions outside the memtables; those of an index that was being
-                           written at a crash twice, until it is again */
+    struct sr_gauge keys; /* versions outside the memtables; after a crash during an index write,
+                             some count twice until rewritten */
 };
 const struct sr_store_metrics *sr_store_metrics(const struct sr_store *store);
 

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of a store, and which thread may use what:
+ * Defines the internals of a store, and which thread may use them:
  *
- *   apply thread   apply, active, writer, parts, requests (the memory of request ids)
- *   flush thread   lmdb.session, compaction, index_buffer, durable_records
- *   mutex          published, durable, the pointers to the four memtables, views, failure
+ *    apply thread   apply, active, writer, system_records, requests (deduplication)
+ *    flush thread   lmdb.session, compaction, index_buffer, durable_records
+ *    mutex          published, durable, the pointers to the four memtables, views, failure
  *
- * The apply thread changes `apply` while it works through a batch. At the end of the batch it calls
- * sr_store_publish, which copies `apply` to `published`: that is what new views see.
+ * The apply thread updates `apply` during a batch and then calls sr_store_publish, which copies it
+ * to `published`, the state that new views see.
  *
- * The pointers to memtables change only under the mutex. `active` belongs to the apply thread, and
- * the two in `index_buffer` to the flush thread: the owner may read its pointer without the mutex.
+ * The memtable pointers change only under the mutex. `active` belongs to the apply thread, and the
+ * two in `index_buffer` to the flush thread; the owner may read its pointer without the mutex.
  * `frozen` is set by the apply thread and cleared by the flush thread.
  */
 #ifndef SR_STORAGE_MVCC_STORE_INTERNAL_H
@@ -34,12 +34,11 @@ struct sr_apply_context; /* storage/state/apply.c */
 /* How far compaction has removed old versions from LMDB. */
 struct sr_compaction {
     int64_t target;     /* remove versions that are replaced at this revision; -1: none yet */
-    int64_t cursor_rev; /* the next event to look at; above target: done */
+    int64_t cursor_rev; /* the next event to process; above target: done */
     uint32_t cursor_sub;
 };
 
-/* A pin: while it exists, nothing is removed from LMDB (pin.c). It is part of its owner's
- * object. */
+/* While a pin is held, nothing is removed from LMDB (pin.c). It is embedded in its owner. */
 struct sr_pin {
     struct sr_pin *next;
     uint64_t since_ns;
@@ -48,7 +47,7 @@ struct sr_pin {
 
 struct sr_store {
     struct sr_store *self;           /* lets functions with a const store lock the mutex */
-    struct sr_store_options options; /* keyring borrowed; dir is ours */
+    struct sr_store_options options; /* keyring borrowed; dir owned */
     char *dir;
     const struct sr_system_record_type *record_types;
     struct sr_lmdb lmdb;
@@ -63,10 +62,10 @@ struct sr_store {
     struct sr_leases *leases;                                   /* has a mutex of its own */
     struct sr_subjects *subjects;                               /* likewise */
     struct sr_view *writer;
-    struct sr_lookup *lookups; /* that were made ahead (writer.c); NULL: none ever was */
+    struct sr_lookup *lookups; /* prefetched lookups (writer.c); NULL until first used */
     unsigned searches;         /* keys of this batch that no memtable had */
     uint64_t frozen_index;     /* applied index of the last freeze */
-    int64_t notified_revision; /* that the bells have told */
+    int64_t notified_revision; /* at the last notification */
 
     /* Flush thread. */
     struct sr_compaction compaction;
@@ -88,7 +87,7 @@ struct sr_store {
     size_t views_open;
     struct sr_pin *pins;
     int64_t keep_after; /* compaction should keep later versions, ... */
-    uint64_t keep_ns;   /* ... as asked for at this time */
+    uint64_t keep_ns;   /* ... as requested at this time */
     bool removing;      /* a transaction of the flush thread is removing versions */
     pthread_cond_t removed;
     struct sr_err failure; /* status SR_OK: none */
@@ -101,22 +100,21 @@ struct sr_store {
     atomic_bool has_space;
     atomic_bool is_database_full; /* only compaction or more disk can make space */
     atomic_bool compaction_pending;
-    /* The revision up to which versions may be gone. It is set before the transaction that removes
-     * them commits. A view with an older compact revision may have lost versions, and is taken
-     * again. */
+    /* The revision up to which versions may have been removed. It is set before the removing
+     * transaction commits. A view with an older compact revision may have lost versions, and is
+     * reopened. */
     _Atomic int64_t compacting_to;
     _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
     _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
     struct sr_store_metrics metrics;
 };
 
-/* Apply thread: let new views see everything applied so far, and end the writer view. @index
- * becomes the applied index. */
+/* Apply thread: makes everything applied so far visible to new views, and closes the writer view.
+ * @index becomes the applied index. */
 void sr_store_publish(struct sr_store *store, uint64_t index);
 
-/* Any thread: let the store fail with @err, unless it has failed before. Returns the status of
- * @err. SR_NO_SPACE, SR_LIMIT and SR_NOT_FOUND are only returned: they do not make the store
- * fail. */
+/* Any thread: fails the store with @err, unless it has already failed. Returns the status of @err.
+ * SR_NO_SPACE, SR_LIMIT, and SR_NOT_FOUND are returned without failing the store. */
 int sr_store_fail(struct sr_store *store, const struct sr_err *err);
 
 /* ---- implemented in request_ids.c ---- */
@@ -125,23 +123,23 @@ int sr_store_fail(struct sr_store *store, const struct sr_err *err);
  * read transaction @txn. */
 int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *decryptor,
                      struct sr_err *err);
-/* Flush thread: write @list (oldest first, may be NULL) to the table `request`, and @clock to
- * `meta` if it runs. With @may_remove, also delete what was forgotten. If this fails, the
+/* Flush thread: writes @list (oldest first, may be NULL) to the `request` table, and @clock to
+ * `meta` if it is running. With @may_remove, also deletes expired entries. On failure the
  * transaction is aborted, and the call is repeated with the same list. */
 int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entry *list,
                       const struct sr_request_clock *clock, bool may_remove, struct sr_err *err);
-/* Release a list that is on disk or no longer needed. Called once for each list, by the flush
- * thread or when the store closes. NULL is fine. */
+/* Releases @list (may be NULL) once it is on disk or no longer needed. Called once per list, by the
+ * flush thread or when the store closes. */
 void sr_requests_release(struct sr_dedup_entry *list);
-/* Remember a copy of @from, which comes from a snapshot that is being imported. The first answer
- * sets where the numbers start. SR_CORRUPT when a later one does not follow. */
+/* Stores a copy of @from, from a snapshot that is being imported. SR_CORRUPT if entries are not
+ * numbered consecutively. */
 int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from,
                        struct sr_err *err);
-void sr_requests_free(struct sr_requests *requests); /* at close; NULL is fine */
+void sr_requests_free(struct sr_requests *requests); /* at close; accepts NULL */
 
 /* ---- implemented in storage/state/apply.c ---- */
 
-void sr_apply_context_free(struct sr_apply_context *apply_context); /* at close; NULL is fine */
+void sr_apply_context_free(struct sr_apply_context *apply_context); /* at close; accepts NULL */
 
 /* ---- inside the core ---- */
 
@@ -178,7 +176,7 @@ struct sr_view {
     MDB_txn *txn;    /* reset while the view is closed */
     MDB_cursor *idx;
     MDB_cursor *log;
-    uintptr_t checked_page; /* of idx, that txn has checked last: its address, in pages */
+    uintptr_t checked_page; /* last idx page checked in txn: address divided by page size */
     struct sr_read_ahead idx_ahead;
     bool has_leases; /* txn sees their tables */
     bool has_audit;  /* likewise */
@@ -188,15 +186,15 @@ struct sr_view {
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
     struct sr_system_record
         *erasure;      /* a reference, for hidden.h; NULL: no subject was ever hidden */
-    bool shows_hidden; /* set for a moment by code that must reach hidden records */
-    struct sr_buf
-        *response_subjects; /* gets the struct sr_subject of each value in an answer; may be NULL */
+    bool shows_hidden; /* set briefly by code that must read hidden records */
+    struct sr_buf *response_subjects; /* optional; collects the struct sr_subject of each value in a
+                                         response */
     struct sr_err err;
 };
 
 /* Make a closed view with its own LMDB transaction. SR_LIMIT. */
 int sr_view_new(struct sr_store *store, struct sr_view **ret, struct sr_err *err);
-void sr_view_free(struct sr_view *view); /* closes it; NULL is fine */
+void sr_view_free(struct sr_view *view); /* closes it; accepts NULL */
 /* Open the view on the current state. The writer's view also sees what is not published yet. */
 int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err);
 void sr_view_end(struct sr_view *view);
@@ -221,18 +219,18 @@ int sr_view_failed(struct sr_view *view, struct sr_err *err);
 /* pin.c: any thread. Waits until no transaction is removing versions. SR_LIMIT. */
 int sr_pin_begin(struct sr_store *store, struct sr_pin *pin, struct sr_err *err);
 void sr_pin_end(struct sr_store *store, struct sr_pin *pin);
-/* Whether versions may have been removed in spite of @pin. Ask while a view is open. */
+/* Whether versions may have been removed despite @pin. Call it while a view is open. */
 bool sr_pin_is_expired(struct sr_store *store, const struct sr_pin *pin);
 /* Flush thread: whether a valid pin exists. Pins that are over a bound expire here. */
 bool sr_pin_any_held(struct sr_store *store);
 /* Flush thread, around each transaction: whether it may remove versions. */
 bool sr_pin_remove_begin(struct sr_store *store);
 void sr_pin_remove_end(struct sr_store *store);
-/* Flush thread: how far a compaction to @target may go now. That is @target, or less if
- * sr_store_keep_after asks for it. */
+/* Flush thread: returns how far a compaction to @target may proceed now, which is less than @target
+ * if sr_store_keep_after holds it back. */
 int64_t sr_pin_limit(struct sr_store *store, int64_t target);
 
-/* flush.c: write the whole index buffer to the index, when the store opens. */
+/* flush.c: writes the entire index buffer to the index, when the store opens. */
 int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err);
 /* Refresh the gauges of the disk. False: the file system did not report them. */
 bool sr_store_measure_disk(struct sr_store *store);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Versions of replicated parts, and their way through the store: installed by a command, published
- * to readers, and written to LMDB by the next flush.
+ * Manages system record versions: installed by a command, published to readers, and written to LMDB
+ * by the next flush.
  */
 #include "storage/mvcc/system_record.h"
 
@@ -100,14 +100,14 @@ int sr_system_record_read(const struct sr_system_record_type *type, struct sr_de
     return status;
 }
 
-/* Make a version from bytes that come from outside, and check it. */
+/* Creates a version from untrusted bytes and validates it. */
 static int decode_record(const struct sr_store *store, enum sr_system_record_id id,
                          struct sr_bytes packed, struct sr_bytes secret,
                          struct sr_system_record **ret, struct sr_err *err)
 {
     const struct sr_system_record_type *type = &store->record_types[id];
     if (secret.size != type->secret_bytes) {
-        return sr_err_set(err, SR_CORRUPT, "%s: a secret of %zu bytes", type->name, secret.size);
+        return sr_err_set(err, SR_CORRUPT, "%s: invalid secret size %zu", type->name, secret.size);
     }
     struct sr_system_record *record =
         sr_system_record_new(packed, secret.size == 0 ? NULL : sr_system_record_secret_new(secret));
@@ -179,7 +179,7 @@ int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
     return status;
 }
 
-/* ---- In the making, and published ---- */
+/* ---- Installing and publishing ---- */
 
 static void replace(struct sr_system_record **slot, struct sr_system_record *record)
 {
@@ -205,7 +205,8 @@ int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,
 {
     sr_check(id < SR_SYSTEM_RECORDS);
     const struct sr_system_record *before = store->system_records[id];
-    sr_check(next->epoch > (before == NULL ? 0 : before->epoch)); /* shows readers the change */
+    sr_check(next->epoch >
+             (before == NULL ? 0 : before->epoch)); /* lets readers detect the change */
     sr_check((next->secret != NULL) == (store->record_types[id].secret_name != NULL));
     replace(&store->system_records[id], next);
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);

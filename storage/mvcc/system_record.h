@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The replicated parts: what belongs to the replicated state besides the keys, such as the list of
- * members. Each part is one record and has a row in one table (storage/state/system_records.c). The
- * store, the memtables, flushes, snapshots and the state hash only use that table. So a new part
- * needs one file and one row (docs/decisions/0042-a-table-of-replicated-parts.md).
+ * Defines system records: replicated state other than keys, such as the membership. Each has a row
+ * in the type table (storage/state/system_records.c), which is all that the store, memtables,
+ * flushes, snapshots, and state hash use. A new system record thus needs one file and one row
+ * (decision 0042).
  *
- *   a command ──► sr_system_record_install ──► making ──publish──► published, which readers see
- *                                        └───freeze──► memtable ──flush──► durable, in LMDB
+ *    a command ──► sr_system_record_install ──► current ──publish──► published, which readers see
+ *                                         └───freeze──► memtable ──flush──► durable, in LMDB
  *
- *   meta: name of the part -> the packed record, sealed; absent: there is none yet
- *         name of its secret, if it has one -> the secret, sealed
+ *    meta: name of the record -> the packed record, encrypted; absent: there is none yet
+ *          name of its secret, if it has one -> the secret, encrypted
  *
- * A version of a part never changes, and whoever needs it takes a reference. The packed record is
- * hashed and shown to people. What must not appear there is the part's secret, which lives in
- * secret memory.
+ * Versions are immutable and reference-counted. The packed record is hashed and shown to operators;
+ * confidential data belongs in the record's secret, which is kept in secret memory.
  */
 #ifndef SR_STORAGE_MVCC_SYSTEM_RECORD_H
 #define SR_STORAGE_MVCC_SYSTEM_RECORD_H
@@ -36,14 +35,14 @@ enum sr_system_record_id {
     SR_SYSTEM_MEMBERSHIP,     /* storage/state/cluster/membership.c */
     SR_SYSTEM_CATALOG,        /* storage/state/backup/catalog.c */
     SR_SYSTEM_USERS,          /* storage/state/auth/users_state.c */
-    SR_SYSTEM_SESSIONS,       /* storage/state/sessions.c */
+    SR_SYSTEM_SESSIONS,       /* storage/state/auth/sessions_command.c */
     SR_SYSTEM_AUDIT,          /* storage/state/audit/audit_state.c */
     SR_SYSTEM_ERASURE,        /* storage/state/erasure/erasure_state.c */
     SR_SYSTEM_REVISION_TIMES, /* storage/state/kv/revision_times.c */
     SR_SYSTEM_RECORDS
 };
 
-/* The secret of a part. Versions with the same secret share it. */
+/* The secret of a system record, shared by all versions that have the same one. */
 struct sr_system_record_secret {
     atomic_uint references;
     size_t size;
@@ -52,14 +51,14 @@ struct sr_system_record_secret {
 
 #define SR_SYSTEM_CACHED_FIELDS 2
 
-/* One version of a part. */
+/* One version of a system record. */
 struct sr_system_record {
     atomic_uint references;
     uint64_t epoch; /* the number of changes so far */
-    /* Facts that the row's check has computed once, for those who ask with every command. */
+    /* Fields that the type's check computes once, for code that needs them on every command. */
     unsigned cached[SR_SYSTEM_CACHED_FIELDS];
     struct sr_system_record_secret *secret; /* a reference; NULL: there is none */
-    struct sr_hidden *hidden; /* of the erasure record (hidden.h); owned; may be NULL */
+    struct sr_hidden *hidden; /* of the erasure state (hidden.h); owned; may be NULL */
     size_t size;
     uint8_t packed[];
 };
@@ -68,33 +67,31 @@ struct sr_system_record_type {
     const char *name;        /* of its value in `meta` */
     const char *secret_name; /* likewise; NULL: it has no secret */
     size_t secret_bytes;
-    uint32_t
-        snapshot_flag; /* the incompatible feature of snapshots with this part; 0: all have it */
-    bool is_cluster_local; /* stays in this cluster: archives do not contain it */
-    uint8_t event;         /* the kind byte of its events in the state hash */
-    /* Check @record, which comes from a disk, a snapshot or a command, and set its epoch and facts.
-     * SR_CORRUPT when it is no valid record, or when the secret is not the record's own. */
+    uint32_t snapshot_flag; /* incompatible flag of snapshots that have it; 0: all do */
+    bool is_cluster_local;  /* excluded from backups */
+    uint8_t event;          /* the kind byte of its events in the state hash */
+    /* Validates @record, which comes from disk, a snapshot, or a command, and sets its epoch and
+     * cached fields. SR_CORRUPT if it is invalid or does not match its secret. */
     int (*check)(const struct sr_store *store, struct sr_system_record *record, struct sr_err *err);
-    /* Called at the end of opening a store that has the part. NULL: nothing to do. */
+    /* Optional. Called at the end of opening a store that has this record. */
     void (*loaded)(struct sr_store *store, const struct sr_system_record *record);
-    /* Called when readers begin to see @record, under the store's mutex. NULL: nothing to do. */
+    /* Optional. Called under the store's mutex when @record becomes visible to readers. */
     void (*published)(struct sr_store *store, const struct sr_system_record *record);
 };
 
 /* ---- One version, any thread ---- */
 
-/* Make a version from a copy of @packed. It takes over the reference @secret (NULL: none). Epoch
- * and facts are 0. */
+/* Creates a version from a copy of @packed, and takes ownership of the reference @secret (may be
+ * NULL). The epoch and cached fields are 0. */
 struct sr_system_record *sr_system_record_new(struct sr_bytes packed,
                                               struct sr_system_record_secret *secret);
-struct sr_system_record *
-sr_system_record_ref(struct sr_system_record *record);        /* one more reference; NULL is fine */
-void sr_system_record_unref(struct sr_system_record *record); /* NULL is fine */
+struct sr_system_record *sr_system_record_ref(struct sr_system_record *record); /* accepts NULL */
+void sr_system_record_unref(struct sr_system_record *record);                   /* accepts NULL */
 
 struct sr_system_record_secret *sr_system_record_secret_new(struct sr_bytes secret); /* copied */
 struct sr_system_record_secret *sr_system_record_secret_ref(struct sr_system_record_secret *secret);
 void sr_system_record_secret_unref(
-    struct sr_system_record_secret *secret); /* the last one wipes it; NULL is fine */
+    struct sr_system_record_secret *secret); /* the last one wipes it; accepts NULL */
 
 /* ---- In a store ---- */
 
@@ -108,8 +105,8 @@ int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,
                              enum sr_system_record_id id, struct sr_system_record *next,
                              struct sr_err *err);
 
-/* Store the record and secret from a snapshot. @packed empty: the part does not exist yet.
- * SR_CORRUPT. */
+/* Stores the record and secret from a snapshot. An empty @packed means that the record does not
+ * exist yet. SR_CORRUPT. */
 int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id,
                             struct sr_bytes packed, struct sr_bytes secret, struct sr_err *err);
 /* For snapshots: append the record that @txn sees to @ret_packed, and its secret to @ret_secret,
@@ -120,7 +117,7 @@ int sr_system_record_read(const struct sr_system_record_type *type, struct sr_de
 
 /* ---- All of them, for the store ---- */
 
-/* When the store opens: load the parts from LMDB. */
+/* Loads the system records from LMDB when the store opens. */
 int sr_system_records_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
 /* Let readers see the current versions. The caller holds the mutex. */
 void sr_system_records_publish(struct sr_store *store);

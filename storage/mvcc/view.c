@@ -80,7 +80,7 @@ void sr_view_free(struct sr_view *view)
 
 static int renew(struct sr_view *view, struct sr_err *err)
 {
-    /* A transaction that begins before their tables are there cannot use them. */
+    /* A transaction that starts before these tables exist cannot use them. */
     view->has_leases = atomic_load(&view->store->lmdb.has_leases);
     view->has_audit = atomic_load(&view->store->lmdb.has_audit);
     view->checked_page = 0;
@@ -187,7 +187,7 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
     pthread_mutex_lock(&store->mutex);
     if (store->views_open == SR_VIEWS_MAX) {
         pthread_mutex_unlock(&store->mutex);
-        return sr_err_set(err, SR_LIMIT, "%d views are open", SR_VIEWS_MAX);
+        return sr_err_set(err, SR_LIMIT, "too many open views (%d)", SR_VIEWS_MAX);
     }
     store->views_open++;
     view = store->idle_views;

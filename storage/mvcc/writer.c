@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The apply thread's access to the store: a view that also sees unpublished changes, and adding
- * versions to the active memtable. The view is opened when a batch first needs it and ends when the
- * batch is published. So an idle store never holds an old LMDB snapshot open.
+ * Gives the apply thread a view that includes unpublished changes, and adds versions to the active
+ * memtable. The view is opened when a batch first needs it and closed when the batch is published,
+ * so an idle store never holds an old LMDB snapshot open.
  *
- * In a large store, a put spends most of its time on finding the version that it replaces. That is
- * done ahead, while the entry goes to the disks (decision 0067). The result is what one snapshot
- * of LMDB says of one name. So it holds for that snapshot, whatever becomes of the entry.
+ * In a large store, a put spends most of its time finding the version that it replaces. That lookup
+ * is prefetched while the entry is being persisted (decision 0067). The result describes one key in
+ * one LMDB snapshot, so it is valid for that snapshot whether or not the entry commits.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -46,7 +46,7 @@ void sr_writer_prefetch(struct sr_store *store, const struct sr_bytes *keys, siz
     }
 }
 
-/* The one place for @name. The last block of an encrypted name is as good as a hash. */
+/* Returns the cache slot for @name. The last block of an encrypted name serves as a hash. */
 static struct sr_lookup *slot_of(const struct sr_store *store, const struct sr_idx_key *name)
 {
     return &store->lookups[sr_get_u32(name->bytes + name->encrypted_name_size - 4) % LOOKUPS];
@@ -65,7 +65,7 @@ void sr_writer_prefetch_lookup(struct sr_store *store, struct sr_bytes key)
     name.encrypted_name_size = sr_name_encrypt(store->lmdb.codec, key.data, key.size, name.bytes);
     int status = sr_view_search(view, &name, INT64_MAX, &version);
     if (status != SR_OK && status != SR_NOT_FOUND) {
-        return; /* apply will meet it */
+        return; /* apply will hit the same error */
     }
     if (store->lookups == NULL) {
         store->lookups = sr_calloc(LOOKUPS, sizeof(*store->lookups));

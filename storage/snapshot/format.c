@@ -29,7 +29,7 @@
 _Static_assert(SYSTEM_RECORDS_BYTES_MAX < SR_SNAPSHOT_CHUNK_BYTES_MAX, "the header is one chunk");
 _Static_assert(SR_BATCH_BYTES_MAX <= SR_SNAPSHOT_CHUNK_BYTES_MAX, "a chunk holds any version");
 
-/* The flags of the parts that the header has. */
+/* Returns the flags for the optional sections of @header. */
 static uint32_t flags_of(const struct sr_snapshot_header *header)
 {
     uint32_t flags = header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
@@ -132,11 +132,11 @@ static int check_start(struct sr_reader *reader, uint32_t *ret_features, struct 
     incompatible = sr_read_u32(reader);
     if (reader->failed || kind != SR_SNAPSHOT_HEADER ||
         !sr_bytes_equal(magic, (struct sr_bytes){(const uint8_t *)MAGIC, MAGIC_BYTES})) {
-        return sr_err_set(err, SR_CORRUPT, "no header of an image");
+        return sr_err_set(err, SR_CORRUPT, "not a snapshot header");
     }
     if (format != SR_SNAPSHOT_FORMAT || (incompatible & ~known_flags()) != 0) {
-        return sr_err_set(err, SR_FORMAT, "an image of format %u, features 0x%x", (unsigned)format,
-                          (unsigned)incompatible);
+        return sr_err_set(err, SR_FORMAT, "unsupported snapshot format %u, features 0x%x",
+                          (unsigned)format, (unsigned)incompatible);
     }
     *ret_features = incompatible;
     return SR_OK;
@@ -179,7 +179,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     header.request_count = sr_read_u64(&reader);
     state->configuration_size = sr_read_u16(&reader);
     if (state->configuration_size > SR_CONFIGURATION_BYTES_MAX) {
-        return sr_err_set(err, SR_FORMAT, "a configuration of %u bytes",
+        return sr_err_set(err, SR_FORMAT, "Raft configuration is too large (%u bytes)",
                           (unsigned)state->configuration_size);
     }
     sr_read_copy(&reader, state->configuration, state->configuration_size);
@@ -200,7 +200,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
         reader.failed |= state->subjects.epoch == 0;
     }
     if (status != SR_OK || reader.failed || sr_reader_left(&reader) > 0 || !is_valid(&header)) {
-        return sr_err_set(err, SR_CORRUPT, "impossible header");
+        return sr_err_set(err, SR_CORRUPT, "invalid snapshot header");
     }
     *ret = header;
     return SR_OK;
@@ -261,7 +261,7 @@ int sr_snapshot_request_read(struct sr_reader *reader, struct sr_dedup_entry **r
     struct sr_bytes record = sr_read_bytes(reader, sr_read_u32(reader));
 
     if (reader->failed) {
-        return sr_err_set(err, SR_CORRUPT, "a remembered request is cut");
+        return sr_err_set(err, SR_CORRUPT, "truncated deduplication entry");
     }
     return sr_request_record_parse(number, record, ret, err);
 }
@@ -292,7 +292,7 @@ int sr_snapshot_version_read(struct sr_reader *reader, struct sr_snapshot_versio
 
     if (reader->failed || revision == 0 || revision >= SR_SNAPSHOT_END || key_size == 0 ||
         key_size > SR_KEY_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "a version is cut, or impossible");
+        return sr_err_set(err, SR_CORRUPT, "truncated or invalid key version");
     }
     status = sr_header_unpack(header.data, (int64_t)revision, &ret->version, err);
     if (status != SR_OK) {
@@ -301,7 +301,7 @@ int sr_snapshot_version_read(struct sr_reader *reader, struct sr_snapshot_versio
     ret->key = sr_read_bytes(reader, key_size);
     ret->value = sr_read_bytes(reader, ret->version.value_size);
     if (reader->failed) {
-        return sr_err_set(err, SR_CORRUPT, "a version is cut");
+        return sr_err_set(err, SR_CORRUPT, "truncated key version");
     }
     return SR_OK;
 }
@@ -323,7 +323,8 @@ int sr_snapshot_trailer_check(struct sr_bytes data, const struct sr_snapshot_pos
     sr_snapshot_trailer_pack(position, &expected);
     same = sr_bytes_equal(data, (struct sr_bytes){expected.data, expected.size});
     sr_buf_close(&expected);
-    return same ? SR_OK : sr_err_set(err, SR_CORRUPT, "the counts of the trailer are others");
+    return same ? SR_OK
+                : sr_err_set(err, SR_CORRUPT, "trailer counts do not match the preceding chunks");
 }
 
 /* ---- Position ---- */

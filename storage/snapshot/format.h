@@ -69,7 +69,7 @@ struct sr_snapshot_header {
     } system_records[SR_SYSTEM_RECORDS];
 };
 void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_buf *out);
-/* @chunk is the whole chunk, and ret->parts point into it. SR_CORRUPT, SR_FORMAT. */
+/* @chunk is the entire chunk; ret->system_records point into it. SR_CORRUPT, SR_FORMAT. */
 int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *ret,
                               struct sr_err *err);
 

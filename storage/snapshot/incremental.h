@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What an incremental backup holds: everything that changed after one revision and up to another,
- * as a stream of chunks. It has all versions in the order of their revisions, deletions included,
- * and the requests that were answered in that span. Apply it to a state at or after the first
- * revision, and you get the state at the last one (storage/backup/restore/staging.h).
+ * Reads an incremental backup: everything that changed after one revision and up to another, as a
+ * stream of chunks. It has all versions in revision order, including deletions, and the
+ * deduplication entries of that span. Applying it to a state at or after the first revision yields
+ * the state at the last (storage/backup/restore/staging.h).
  *
- *   header ──► leases ──► audit ──► (mark ──► versions up to it)* ──► requests ──► trailer
+ *    header ──► leases ──► audit ──► (time marker ──► versions up to it)* ──► requests ──► trailer
  *
- * A snapshot (storage/snapshot/snapshot.h) may leave out what compaction would remove. This stream
- * may not: if a deletion were missing, the deleted key would come back. So the reader refuses to
- * begin where something has been compacted away, and compaction waits while it reads.
+ * Unlike a snapshot (storage/snapshot/snapshot.h), the stream must not omit what compaction would
+ * remove: a missing deletion would resurrect its key. The reader therefore rejects a start revision
+ * after which anything has been compacted, and compaction pauses while it reads.
  */
 #ifndef SR_STORAGE_SNAPSHOT_INCREMENTAL_H
 #define SR_STORAGE_SNAPSHOT_INCREMENTAL_H
@@ -17,8 +17,8 @@
 #include "storage/audit/block.h"
 #include "storage/snapshot/snapshot.h"
 
-/* The store had reached @revision, and no later one, at @time_ms. A restore to a point in time
- * relies on these marks. */
+/* Records that the store was at exactly @revision at @time_ms. Point-in-time restore relies on
+ * these markers. */
 struct sr_time_marker {
     int64_t revision;
     uint64_t time_ms;
@@ -43,10 +43,10 @@ struct sr_incremental_bounds {
     uint64_t audit_since; /* and the entries of the audit log after this one */
 };
 
-/* Begin to read what @store has flushed within @bounds. @markers and @time_ms are as in struct
+/* Starts reading what @store has flushed within @bounds. @markers and @time_ms are as in struct
  * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed.
  * SR_REJECTED: compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT:
- * there are too many readers or views. Any other status: the store failed. */
+ * too many readers or views. Any other error means that the store failed. */
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
                                const struct sr_time_marker *markers, size_t marker_count,
                                uint64_t time_ms, struct sr_incremental_reader **ret,
@@ -61,6 +61,6 @@ void sr_incremental_reader_set_cluster_id(struct sr_incremental_reader *reader,
 int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,
                                struct sr_err *err);
 void sr_incremental_reader_close(
-    struct sr_incremental_reader *reader); /* before the store; NULL is fine */
+    struct sr_incremental_reader *reader); /* before the store; accepts NULL */
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs and unpacks the header and the marks of a stream of changes. Versions, requests and the
- * trailer are in format.c, because a snapshot has them too.
+ * Packs and unpacks the header and time markers of an incremental stream. Versions, requests, and
+ * the trailer are shared with snapshots, in format.c.
  */
 #include "storage/snapshot/incremental_format.h"
 
@@ -48,11 +48,11 @@ static int check_start(struct sr_reader *reader, struct sr_incremental_header *r
     incompatible = sr_read_u32(reader);
     if (reader->failed || kind != SR_INCREMENTAL_HEADER ||
         !sr_bytes_equal(magic, (struct sr_bytes){(const uint8_t *)MAGIC, MAGIC_BYTES})) {
-        return sr_err_set(err, SR_CORRUPT, "no header of changes");
+        return sr_err_set(err, SR_CORRUPT, "not an incremental backup header");
     }
     if (format != SR_INCREMENTAL_FORMAT || (incompatible & ~FLAGS_KNOWN) != 0) {
-        return sr_err_set(err, SR_FORMAT, "changes of format %u, features 0x%x", (unsigned)format,
-                          (unsigned)incompatible);
+        return sr_err_set(err, SR_FORMAT, "unsupported incremental backup format %u, features 0x%x",
+                          (unsigned)format, (unsigned)incompatible);
     }
     ret->has_audit = (incompatible & SR_INCREMENTAL_FLAG_AUDIT) != 0;
     ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
@@ -89,7 +89,7 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
         info->since > info->until || (info->since == info->until && !header.has_audit) ||
         info->until == INT64_MAX || info->index == 0 || info->compact_revision < -1 ||
         info->compact_revision > info->until) {
-        return sr_err_set(err, SR_CORRUPT, "impossible header of changes");
+        return sr_err_set(err, SR_CORRUPT, "invalid incremental backup header");
     }
     *ret = header;
     return SR_OK;
@@ -110,7 +110,7 @@ int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, str
     ret->revision = (int64_t)sr_read_u64(&reader);
     ret->time_ms = sr_read_u64(&reader);
     if (reader.failed || sr_reader_left(&reader) > 0 || ret->revision < 1) {
-        return sr_err_set(err, SR_CORRUPT, "impossible mark");
+        return sr_err_set(err, SR_CORRUPT, "invalid time marker");
     }
     return SR_OK;
 }

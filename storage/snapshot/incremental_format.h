@@ -38,12 +38,12 @@ struct sr_incremental_header {
     uint64_t cluster_id;
     bool has_leases;
     bool has_audit;
-    struct sr_audit_span audit_log; /* all of it */
+    struct sr_audit_span audit_log; /* the entire log */
     struct sr_bytes audit_record;   /* not owned */
     struct sr_incremental_info info;
 };
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);
-/* @chunk is the whole chunk. SR_CORRUPT, SR_FORMAT. */
+/* @chunk is the entire chunk. SR_CORRUPT, SR_FORMAT. */
 int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
                                  struct sr_err *err);
 

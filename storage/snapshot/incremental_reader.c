@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads a stream of changes in the way that reader.c reads a snapshot. The stream ends at what the
- * last flush committed, each chunk is read from a new view, and a pin keeps compaction away.
+ * Reads an incremental stream in the same way as reader.c reads a snapshot. The stream stops at the
+ * last flush, each chunk is read from a new view, and a pin holds off compaction.
  *
- *   header ──► mark ──► versions up to it ──┐──► requests ──► trailer ──► end
- *                ▲──────── more marks ◄─────┘
+ *    header ──► marker ──► versions up to it ──┐──► requests ──► trailer ──► end
+ *                  ▲─────── more markers ◄─────┘
  */
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/event.h"
@@ -15,7 +15,7 @@
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/requests.h"
 
-/* How many events one view may look at. */
+/* Maximum number of events read through one view. */
 #define BATCH_EVENTS 20000
 
 /* Whether @version comes directly after @position, with no revision missing in between. */
@@ -38,7 +38,8 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
     int status = SR_OK;
 
     if (!follows(after, &event->version)) {
-        return sr_err_set(err, SR_REJECTED, "after revision %lld, place %u, something is missing",
+        return sr_err_set(err, SR_REJECTED,
+                          "events are missing after revision %lld, sub-revision %u",
                           (long long)after->revision, (unsigned)after->sub);
     }
     if (reader->chunk.size > 1 &&
@@ -96,10 +97,9 @@ static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_p
         return status;
     }
     if (sr_pin_is_expired(store, &reader->pin)) {
-        status =
-            sr_err_set(err, SR_REJECTED,
-                       "compaction has waited for this for too long, or the disk is full: begin "
-                       "anew");
+        status = sr_err_set(err, SR_REJECTED,
+                            "read canceled because it blocked compaction for too long or the disk "
+                            "is full; restart it");
     } else if (reader->step == STEP_AUDIT) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
         status =
@@ -211,7 +211,7 @@ static int fill_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_p
     }
 }
 
-/* If the disk or the authentication fails, the whole store has failed. */
+/* An I/O or authentication error fails the entire store. */
 static int report_failure(struct sr_incremental_reader *reader, struct sr_err *local,
                           struct sr_err *err)
 {
@@ -237,7 +237,8 @@ int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_s
         status = sr_snapshot_content_add(after.content, after.chunk, ret->data, &local);
     }
     if (status != SR_OK) {
-        (void)sr_err_prefix(&local, "read changes: chunk %llu", (unsigned long long)after.chunk);
+        (void)sr_err_prefix(&local, "read incremental backup: chunk %llu",
+                            (unsigned long long)after.chunk);
         return report_failure(reader, &local, err);
     }
     memcpy(ret->content, after.content, sizeof(ret->content));

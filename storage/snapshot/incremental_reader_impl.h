@@ -22,21 +22,21 @@ enum step {
 
 struct sr_incremental_reader {
     struct sr_store *store;
-    uint64_t cluster_id; /* that the header says */
+    uint64_t cluster_id; /* written to the header */
     struct sr_pin pin;
     bool pinned;
     struct sr_incremental_info info;
-    struct sr_time_marker *markers; /* the last one is of the point */
+    struct sr_time_marker *markers; /* the last one is at info.until */
     size_t marker_count;
-    size_t marker; /* the one that is worked on */
+    size_t marker; /* index of the current one */
     uint64_t request_end;
     struct sr_audit_span audit_log;
     struct sr_buf audit_record;
     uint64_t audit_after; /* the last entry that was read */
     enum step step;
-    struct sr_buf leases; /* struct sr_lease of each; all are read at the beginning */
+    struct sr_buf leases; /* array of struct sr_lease, read at open */
     size_t lease;         /* the next one */
-    bool exhausted;       /* there are no more versions up to the mark */
+    bool exhausted;       /* no more versions up to the marker */
     struct sr_snapshot_position position;
     struct sr_buf chunk;
 };

@@ -15,8 +15,8 @@
 #include "storage/state/cluster/membership.h"
 #include "storage/state/system_records.h"
 
-/* A compaction only removes versions that are older than its target revision and not newer than the
- * last event that it has looked at. */
+/* A compaction removes only versions that are older than its target revision and not newer than the
+ * last event that it has processed. */
 static bool is_complete_after(const struct sr_compaction *compaction, int64_t since)
 {
     int64_t last_processed = compaction->cursor_rev - (compaction->cursor_sub == 0);
@@ -24,7 +24,7 @@ static bool is_complete_after(const struct sr_compaction *compaction, int64_t si
     return compaction->target - 1 <= since || last_processed <= since;
 }
 
-/* What is pruned cannot be had. A restore then says that entries are missing. */
+/* Pruned entries are omitted. A restore then reports that entries are missing. */
 static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view,
                       struct sr_err *err)
 {
@@ -61,18 +61,18 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
         return status;
     }
     if (info->since > state.revision && state.applied_index > 0) {
-        return sr_err_set(err, SR_INVALID, "revision %lld is not there yet: the last one is %lld",
+        return sr_err_set(err, SR_INVALID, "revision %lld is in the future; the latest is %lld",
                           (long long)info->since, (long long)state.revision);
     }
     if ((info->since >= state.revision && reader->audit_after == info->audit.head.number) ||
         state.applied_index == 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "nothing changed since");
+        return sr_err_set(err, SR_NOT_FOUND, "no changes");
     }
     if (!is_complete_after(&compaction, info->since)) {
-        return sr_err_set(err, SR_REJECTED,
-                          "a compaction to revision %lld has removed some of it: only a full "
-                          "archive has it all",
-                          (long long)compaction.target);
+        return sr_err_set(
+            err, SR_REJECTED,
+            "compaction to revision %lld has removed required history; a full backup is needed",
+            (long long)compaction.target);
     }
     info->until = until_max > 0 && until_max < state.revision ? until_max : state.revision;
     info->index = state.applied_index;
@@ -86,8 +86,8 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     return SR_OK;
 }
 
-/* Keep the marks within the range and add one for its end. The store had reached the end by now, or
- * by the first mark at or after it. */
+/* Keeps the markers within the range and adds one for its end, dated now or at the first marker at
+ * or after the end, whichever is earlier. */
 static void select_markers(struct sr_incremental_reader *reader,
                            const struct sr_time_marker *markers, size_t count, uint64_t time_ms)
 {

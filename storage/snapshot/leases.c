@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the leases of a store and packs them into chunks. On the other side it checks each lease
- * before it adds it to the new store.
+ * Packs the leases of a store into chunks, and validates received leases before adding them to the
+ * new store.
  */
 #include "storage/snapshot/leases.h"
 
@@ -44,7 +44,7 @@ int sr_snapshot_lease_read(struct sr_reader *reader, struct sr_lease *ret, struc
 {
     uint64_t number = sr_read_u64(reader);
     struct sr_bytes packed = sr_read_bytes(reader, SR_LEASE_BYTES);
-    return reader->failed ? sr_err_set(err, SR_CORRUPT, "a lease is cut")
+    return reader->failed ? sr_err_set(err, SR_CORRUPT, "truncated lease")
                           : sr_lease_unpack(packed.data, number, ret, err);
 }
 
@@ -58,7 +58,7 @@ int sr_snapshot_leases_put(struct sr_store *store, struct sr_reader *reader, str
             return status;
         }
         if (lease.number <= store->apply.leases_granted || sr_lease_find(store, lease.id, &other)) {
-            return sr_err_set(err, SR_CORRUPT, "lease %llu has no place",
+            return sr_err_set(err, SR_CORRUPT, "lease %llu is a duplicate or out of order",
                               (unsigned long long)lease.number);
         }
         sr_lease_add(store, &lease);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Leases in a snapshot or a stream of changes. A snapshot has them right behind its header, always
- * SR_SNAPSHOT_LEASES_PER_CHUNK in a chunk. So the number of a chunk tells which ones it has. Inside
- * storage/ only.
+ * Encodes leases in a snapshot or an incremental stream. In a snapshot they directly follow the
+ * header, SR_SNAPSHOT_LEASES_PER_CHUNK per chunk, so a chunk's number determines its leases. For
+ * use inside storage/ only.
  *
- *   'L' leases  number u64, id u64, TTL u64, revision of the grant u64; ascending by number
+ *    'L' leases  number u64, id u64, TTL u64, revision of the grant u64; ascending by number
  */
 #ifndef SR_STORAGE_SNAPSHOT_LEASES_H
 #define SR_STORAGE_SNAPSHOT_LEASES_H
@@ -20,8 +20,8 @@ static inline uint64_t sr_snapshot_lease_chunks(uint64_t count)
     return (count + SR_SNAPSHOT_LEASES_PER_CHUNK - 1) / SR_SNAPSHOT_LEASES_PER_CHUNK;
 }
 
-/* Append all leases that @view sees in LMDB to @out, as struct sr_lease. @granted: how many there
- * were ever, as it says there. SR_LIMIT: the first one is just being written; try again. */
+/* Appends all leases that @view sees in LMDB to @out, as struct sr_lease. @granted is the stored
+ * number of leases ever granted. SR_LIMIT: the first lease is being written; retry. */
 int sr_snapshot_leases_read(struct sr_view *view, uint64_t granted, struct sr_buf *out,
                             struct sr_err *err);
 /* Append leases from @leases, from number @first on, to @chunk until it is full. */

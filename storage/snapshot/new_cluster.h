@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Turns a snapshot of one cluster into the first state of a new one. This rescues the data of a
- * cluster that has lost its majority (decision 0012). The new cluster takes over everything except
- * the members and the backup catalogue: it has a backup secret and archives of its own (decision
- * 0018).
+ * Converts a snapshot of one cluster into the initial state of a new one, to recover from permanent
+ * quorum loss (decision 0012). The new cluster inherits everything except the membership and the
+ * backup catalog: it has its own backup secret and backups (decision 0018).
  */
 #ifndef SR_STORAGE_SNAPSHOT_NEW_CLUSTER_H
 #define SR_STORAGE_SNAPSHOT_NEW_CLUSTER_H
@@ -18,7 +17,7 @@
 struct sr_snapshot_new_cluster {
     uint64_t from_cluster_id;
     struct sr_bytes configuration; /* of the new cluster, as libraft packs it; borrowed */
-    struct sr_bytes membership;    /* its packed cluster record; empty: the leader makes it */
+    struct sr_bytes membership;    /* packed; empty: the leader creates it */
 };
 
 /* Works as sr_snapshot_writer_open, but the directory must be empty. @new_cluster must outlive the

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads a snapshot of what the last flush committed, from LMDB alone. Each chunk is read from a
- * new view, so no view lives longer than one chunk takes.
+ * Reads a snapshot of what the last flush committed, from LMDB alone. Each chunk is read from a new
+ * view, so views are short-lived.
  *
- * The store continues to change meanwhile. New versions have later revisions, and the reader skips
- * them. Old versions stay because a pin keeps compaction away.
+ * The store keeps changing in the meantime. New versions have later revisions and are skipped; old
+ * versions remain because a pin holds off compaction.
  *
- * A snapshot leaves out what a compaction to its compact revision would remove. While that
- * compaction is unfinished, the reader looks up each version at or below the compact revision to
- * see whether a newer one has replaced it.
+ * A snapshot omits what a compaction to its compact revision would remove. While that compaction is
+ * unfinished, the reader looks up each version at or below the compact revision to check whether it
+ * is superseded.
  */
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/event.h"
@@ -17,7 +17,7 @@
 #include "storage/snapshot/reader_impl.h"
 #include "storage/snapshot/requests.h"
 
-/* How many events one view may look at. */
+/* Maximum number of events read through one view. */
 #define BATCH_EVENTS 20000
 
 static int fill_requests(struct sr_snapshot_reader *reader, struct sr_view *view,
@@ -34,7 +34,7 @@ static int fill_requests(struct sr_snapshot_reader *reader, struct sr_view *view
     return status;
 }
 
-/* The last entry of the audit log before @position, which is behind all requests. */
+/* Returns the last audit entry before @position, which is past all requests. */
 static uint64_t audit_before(const struct sr_snapshot_reader *reader,
                              const struct sr_snapshot_position *position)
 {
@@ -144,8 +144,8 @@ static int check_pin(const struct sr_snapshot_reader *reader, struct sr_err *err
 {
     return sr_pin_is_expired(reader->store, &reader->pin)
                ? sr_err_set(err, SR_REJECTED,
-                            "compaction has waited for this image for too long, or the disk is "
-                            "full: begin anew")
+                            "read canceled because it blocked compaction for too long or the disk "
+                            "is full; restart it")
                : SR_OK;
 }
 
@@ -231,7 +231,7 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
     return SR_OK;
 }
 
-/* If the disk or the authentication fails, the whole store has failed. */
+/* An I/O or authentication error fails the entire store. */
 static int report_failure(struct sr_snapshot_reader *reader, struct sr_err *local,
                           struct sr_err *err)
 {
@@ -260,7 +260,7 @@ int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapsho
         status = sr_snapshot_content_add(after.content, after.chunk, ret->data, &local);
     }
     if (status != SR_OK) {
-        (void)sr_err_prefix(&local, "read an image: chunk %llu", (unsigned long long)after.chunk);
+        (void)sr_err_prefix(&local, "read snapshot: chunk %llu", (unsigned long long)after.chunk);
         return report_failure(reader, &local, err);
     }
     memcpy(ret->content, after.content, sizeof(ret->content));

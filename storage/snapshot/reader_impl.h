@@ -12,14 +12,14 @@ struct sr_snapshot_reader {
     struct sr_store *store;
     struct sr_pin pin;
     bool pinned;
-    bool is_backup; /* without the parts that stay in the cluster */
+    bool is_backup; /* omit cluster-local data */
     uint64_t cluster_id;
     bool compacted; /* LMDB no longer has any version that is superseded at the point */
     struct sr_buf header;
     struct sr_state state;
     uint64_t request_first;
     uint64_t request_count;
-    struct sr_buf leases; /* all of them at the point: later flushes forget those that end */
+    struct sr_buf leases; /* all at the point, since later flushes delete revoked ones */
     struct sr_snapshot_position position;
     struct sr_snapshot_info info;
     struct sr_buf chunk;

@@ -12,7 +12,7 @@
 #include "storage/snapshot/requests.h"
 #include "storage/state/system_records.h"
 
-/* Load the parts of the state at the point, and their secrets. */
+/* The system records at the snapshot's point, and their secrets. */
 struct system_records {
     struct sr_buf packed[SR_SYSTEM_RECORDS];
     struct sr_buf secret[SR_SYSTEM_RECORDS];
@@ -83,7 +83,7 @@ static int load_state(struct sr_snapshot_reader *reader, struct sr_view *view, s
         return status;
     }
     if (reader->state.applied_index == 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "nothing was stored yet");
+        return sr_err_set(err, SR_NOT_FOUND, "nothing has been flushed yet");
     }
     reader->compacted = compaction.target == reader->state.compact_revision &&
                         !sr_compaction_is_pending(&compaction);
@@ -120,7 +120,7 @@ static int reader_open(struct sr_store *store, uint64_t cluster_id, bool is_back
     sr_view_close(view);
     if (status != SR_OK) {
         sr_snapshot_reader_close(reader);
-        return sr_err_prefix(err, "begin an image");
+        return sr_err_prefix(err, "start snapshot");
     }
     *ret = reader;
     return SR_OK;
@@ -164,15 +164,15 @@ int sr_snapshot_reader_seek(struct sr_snapshot_reader *reader,
         reader->position = (struct sr_snapshot_position){.request = reader->request_first};
         return SR_OK;
     }
-    /* Check the position, because it comes from another node. A request that does not exist would
-     * later look like damage to this store. */
+    /* Validate the position, because it comes from another node. A nonexistent request would later
+     * look like corruption of this store. */
     const struct sr_audit_span *audit = &reader->state.audit;
     uint64_t audit_max =
         position->requests < reader->request_count ? 0 : audit->head.number - audit->base.number;
     if (memcmp(position->id, reader->info.id, SR_SNAPSHOT_ID_BYTES) != 0 ||
         position->requests > reader->request_count ||
         position->request - reader->request_first - position->requests > audit_max) {
-        return sr_err_set(err, SR_NOT_FOUND, "the position is in another image");
+        return sr_err_set(err, SR_NOT_FOUND, "the position belongs to a different snapshot");
     }
     reader->position = *position;
     return SR_OK;

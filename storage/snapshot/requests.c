@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Remembered requests for a stream. They are numbered in the order in which they were answered, so
- * those of a range of revisions are found by going back from the newest.
+ * Reads deduplication entries for a stream. They are numbered in apply order, so those of a
+ * revision range are found by scanning backward from the newest.
  */
 #include "storage/snapshot/requests.h"
 
@@ -22,11 +22,11 @@ static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *numb
         key = (MDB_val){sizeof(bytes), bytes};
         status = mdb_cursor_get(cursor, &key, &encrypted, MDB_SET_KEY);
         if (status == MDB_NOTFOUND) {
-            return sr_err_set(err, SR_CORRUPT, "request %llu is missing",
+            return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is missing",
                               (unsigned long long)*number);
         }
         if (status != 0) {
-            return sr_lmdb_failed(status, "read a remembered request", err);
+            return sr_lmdb_failed(status, "read deduplication entry", err);
         }
         status =
             sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
@@ -47,14 +47,14 @@ int sr_snapshot_requests_add(struct sr_store *store, struct sr_view *view, uint6
     int status = mdb_cursor_open(view->txn, store->lmdb.request, &cursor);
 
     if (status != 0) {
-        return sr_lmdb_failed(status, "read remembered requests", err);
+        return sr_lmdb_failed(status, "read deduplication entries", err);
     }
     status = add_requests(view, cursor, number, end, chunk, err);
     mdb_cursor_close(cursor);
     return status;
 }
 
-/* Revisions never fall as numbers rise, so go back from the last request. */
+/* Revisions never decrease as numbers increase, so scan backward from the last entry. */
 static int find_requests(struct sr_view *view, MDB_cursor *cursor, int64_t first, int64_t until,
                          uint64_t *ret_first, uint64_t *ret_end, struct sr_err *err)
 {
@@ -84,7 +84,9 @@ static int find_requests(struct sr_view *view, MDB_cursor *cursor, int64_t first
             *ret_end = revision > until ? number : number + 1;
         }
     }
-    return code == 0 || code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read requests", err);
+    return code == 0 || code == MDB_NOTFOUND
+               ? SR_OK
+               : sr_lmdb_failed(code, "read deduplication entries", err);
 }
 
 int sr_snapshot_requests_find(struct sr_store *store, struct sr_view *view, int64_t first,
@@ -95,7 +97,7 @@ int sr_snapshot_requests_find(struct sr_store *store, struct sr_view *view, int6
     int status = mdb_cursor_open(view->txn, store->lmdb.request, &cursor);
 
     if (status != 0) {
-        return sr_lmdb_failed(status, "read remembered requests", err);
+        return sr_lmdb_failed(status, "read deduplication entries", err);
     }
     status = find_requests(view, cursor, first, until, ret_first, ret_end, err);
     mdb_cursor_close(cursor);
@@ -113,7 +115,7 @@ static int read_ends(struct sr_store *store, struct sr_view *view, uint64_t *ret
     int status = mdb_cursor_open(view->txn, store->lmdb.request, &cursor);
 
     if (status != 0) {
-        return sr_lmdb_failed(status, "read remembered requests", err);
+        return sr_lmdb_failed(status, "read deduplication entries", err);
     }
     status = mdb_cursor_get(cursor, &first, &data, MDB_FIRST);
     if (status == 0) {
@@ -124,10 +126,10 @@ static int read_ends(struct sr_store *store, struct sr_view *view, uint64_t *ret
         return SR_NOT_FOUND;
     }
     if (status != 0) {
-        return sr_lmdb_failed(status, "read remembered requests", err);
+        return sr_lmdb_failed(status, "read deduplication entries", err);
     }
     if (first.mv_size != SR_REQUEST_KEY_BYTES || last.mv_size != SR_REQUEST_KEY_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "remembered request: bad size");
+        return sr_err_set(err, SR_CORRUPT, "deduplication entry: invalid size");
     }
     *ret_first = sr_get_u64(first.mv_data);
     *ret_last = sr_get_u64(last.mv_data);

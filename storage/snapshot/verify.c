@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads a whole store through a snapshot reader and drops what it gets: to see that everything is
- * there and authentic, or that it is what it should be.
+ * Reads an entire store through a snapshot reader and discards the data, to verify that it is
+ * complete and authentic, or that it matches an expected hash.
  */
 #include <string.h>
 
@@ -35,7 +35,7 @@ int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT
     while (status == SR_OK) {
         status = sr_snapshot_reader_next(reader, &chunk, err);
         if (status == SR_OK && throttle != NULL && !throttle(arg, chunk.data.size)) {
-            status = sr_err_set(err, SR_CLOSED, "it was stopped");
+            status = sr_err_set(err, SR_CLOSED, "verification canceled");
         }
     }
     sr_snapshot_reader_close(reader);
@@ -43,7 +43,7 @@ int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT
         return status;
     }
     if (memcmp(chunk.content, content, SR_SNAPSHOT_HASH_BYTES) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "what was read back is not what was staged");
+        return sr_err_set(err, SR_CORRUPT, "the data read back does not match what was staged");
     }
     return SR_OK;
 }

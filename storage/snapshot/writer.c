@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes a snapshot into a store of its own: it fills the memtable and lets it flush, as a running
- * node does. Each flush also saves the position in `meta`, in the same transaction. After a crash
- * only the chunks since the last flush are sent again, and none is stored twice.
+ * Writes a snapshot into a separate store by filling and flushing the memtable, as a running node
+ * does. Each flush saves the position in `meta` in the same transaction, so after a crash only the
+ * chunks since the last flush are resent, and none is stored twice.
  *
- *   put ──► memtable ──(when full, before a chunk that begins a revision)──► flush, position
- *   finish ──► last flush, with the point as its state ──► index ──► reopen ──► verify
+ *    put ──► memtable ──(when full, before a chunk that starts a revision)──► flush, position
+ *    finish ──► last flush, with the point as its state ──► index ──► reopen ──► verify
  *
- *   meta "incoming"   position (SR_SNAPSHOT_POSITION_BYTES), then the header's chunk
+ *    meta "incoming"   position (SR_SNAPSHOT_POSITION_BYTES), then the header's chunk
  *
- * writer_finish.c has the last steps. Until then the staged state has applied index 0, so nobody
- * takes it for a complete one.
+ * Until it is finished, the staged state has applied index 0, so it cannot be mistaken for a
+ * complete one.
  */
 #include "base/alloc.h"
 #include "storage/mvcc/audit/audit_table.h"
@@ -39,7 +39,7 @@ int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, stru
     }
     sr_store_refresh(store);
     if (!sr_store_has_space(store)) {
-        return sr_err_set(err, SR_NO_SPACE, "the disk has less left than its reserve");
+        return sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
     }
     save_position(writer);
     status = sr_store_flush(store, err);
@@ -72,7 +72,7 @@ static int put_leases(struct sr_snapshot_writer *writer, struct sr_reader *reade
                       struct sr_err *err)
 {
     if (writer->position.chunk > sr_snapshot_lease_chunks(writer->point.lease_count)) {
-        return sr_err_set(err, SR_CORRUPT, "leases have no place here");
+        return sr_err_set(err, SR_CORRUPT, "unexpected lease chunk");
     }
     return sr_snapshot_leases_put(writer->store, reader, err);
 }
@@ -101,7 +101,7 @@ static int put_requests(struct sr_snapshot_writer *writer, struct sr_reader *rea
         }
         if (position->requests == writer->point.request_count ||
             item->number != position->request || position->versions > 0) {
-            status = sr_err_set(err, SR_CORRUPT, "remembered request %llu has no place",
+            status = sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
                                 (unsigned long long)item->number);
         } else {
             status = sr_requests_import(writer->store, item, err);
@@ -121,7 +121,7 @@ int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_re
 
     while (sr_reader_left(reader) > 0) {
         if (!sr_audit_block_read(reader, &block)) {
-            return sr_err_set(err, SR_CORRUPT, "a block of the audit log is cut");
+            return sr_err_set(err, SR_CORRUPT, "truncated audit block");
         }
         if (block.end.number <= head.number) {
             continue;
@@ -144,7 +144,7 @@ bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
     return newest != NULL && newest->version.mod_revision == version->version.mod_revision;
 }
 
-/* The lease of an old version may have ended. Then nobody looks for its keys. */
+/* The lease of an old version may have been revoked, in which case the key is not attached. */
 static void add_version(struct sr_store *store, const struct sr_snapshot_version *version)
 {
     int64_t id = version->version.lease;
@@ -174,7 +174,8 @@ static int put_versions(struct sr_snapshot_writer *writer, struct sr_reader *rea
             (revision == position->revision && version.version.sub < position->sub) ||
             version.version.sub == UINT32_MAX ||
             sr_snapshot_writer_is_duplicate(writer, &version)) {
-            return sr_err_set(err, SR_CORRUPT, "revision %lld has no place", (long long)revision);
+            return sr_err_set(err, SR_CORRUPT, "revision %lld is a duplicate or out of order",
+                              (long long)revision);
         }
         add_version(writer->store, &version);
         position->revision = revision;
@@ -190,7 +191,7 @@ static int put_trailer(struct sr_snapshot_writer *writer, struct sr_bytes data, 
     int status = sr_snapshot_trailer_check(data, &writer->position, err);
 
     if (status == SR_OK && writer->position.requests != writer->point.request_count) {
-        status = sr_err_set(err, SR_CORRUPT, "remembered requests are missing");
+        status = sr_err_set(err, SR_CORRUPT, "deduplication entries are missing");
     }
     if (status == SR_OK && sr_lease_count(writer->store) != writer->point.lease_count) {
         status = sr_err_set(err, SR_CORRUPT, "leases are missing");
@@ -201,7 +202,7 @@ static int put_trailer(struct sr_snapshot_writer *writer, struct sr_bytes data, 
     }
     if (status == SR_OK && memcmp(&writer->store->apply.subjects, &writer->point.state.subjects,
                                   sizeof(struct sr_subjects_point)) != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "keys of subjects are missing");
+        status = sr_err_set(err, SR_CORRUPT, "subject keys are missing");
     }
     writer->position.revision = SR_SNAPSHOT_END;
     return status;
@@ -214,7 +215,7 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
     enum sr_snapshot_kind kind = (enum sr_snapshot_kind)sr_read_u8(&reader);
 
     if ((kind == SR_SNAPSHOT_HEADER) != (chunk->number == 0)) {
-        return sr_err_set(err, SR_CORRUPT, "a header has no place here, or is missing");
+        return sr_err_set(err, SR_CORRUPT, "missing or unexpected header");
     }
     switch (kind) {
     case SR_SNAPSHOT_HEADER:
@@ -232,11 +233,11 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
     case SR_SNAPSHOT_TRAILER:
         return put_trailer(writer, chunk->data, err);
     default:
-        return sr_err_set(err, SR_FORMAT, "a chunk of unknown kind %u", (unsigned)kind);
+        return sr_err_set(err, SR_FORMAT, "unknown chunk type %u", (unsigned)kind);
     }
 }
 
-/* Check that it is the next chunk of the snapshot that was begun, and undamaged. */
+/* Checks that @chunk is intact and is the next one of this snapshot. */
 static int check_chunk(const struct sr_snapshot_writer *writer,
                        const struct sr_snapshot_chunk *chunk, struct sr_err *err)
 {
@@ -244,25 +245,25 @@ static int check_chunk(const struct sr_snapshot_writer *writer,
     int status;
 
     if (writer->position.revision == SR_SNAPSHOT_END) {
-        return sr_err_set(err, SR_CORRUPT, "there is one after the last");
+        return sr_err_set(err, SR_CORRUPT, "received after the last chunk");
     }
     if (chunk->number != writer->position.chunk) {
-        return sr_err_set(err, SR_CORRUPT, "%llu was expected",
+        return sr_err_set(err, SR_CORRUPT, "expected chunk %llu",
                           (unsigned long long)writer->position.chunk);
     }
     if (chunk->data.size == 0 || chunk->data.size > SR_SNAPSHOT_CHUNK_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "it has %zu bytes", chunk->data.size);
+        return sr_err_set(err, SR_CORRUPT, "invalid size %zu", chunk->data.size);
     }
     memcpy(content, writer->position.content, sizeof(content));
     status = sr_snapshot_content_add(content, chunk->number, chunk->data, err);
     if (status == SR_OK && memcmp(content, chunk->content, sizeof(content)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "its checksum is not that of the next chunk");
+        return sr_err_set(err, SR_CORRUPT, "checksum mismatch");
     }
     return status;
 }
 
-/* Whether what was put may be flushed before @chunk. A flush must not split a revision, because the
- * index only covers whole revisions. */
+/* Whether the memtable may be flushed before @chunk. A flush must not split a revision, because the
+ * index covers only complete revisions. */
 static bool starts_revision(const struct sr_snapshot_writer *writer,
                             const struct sr_snapshot_chunk *chunk)
 {
@@ -337,10 +338,10 @@ int sr_snapshot_writer_put(struct sr_snapshot_writer *writer, const struct sr_sn
     int status;
 
     if (writer->failed) {
-        return sr_err_set(err, SR_CLOSED, "stage an image: it has failed before");
+        return sr_err_set(err, SR_CLOSED, "stage snapshot: aborted by an earlier error");
     }
     status = put_chunk(writer, chunk, err);
     return status == SR_OK ? SR_OK
-                           : sr_err_prefix(err, "stage an image: chunk %llu",
+                           : sr_err_prefix(err, "stage snapshot: chunk %llu",
                                            (unsigned long long)chunk->number);
 }

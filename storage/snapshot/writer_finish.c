@@ -30,7 +30,7 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
     return SR_OK;
 }
 
-/* Take over the snapshot's point. The next flush stores it with the state. */
+/* Installs the snapshot's point. The next flush stores it with the state. */
 static int set_state(struct sr_snapshot_writer *writer, struct sr_err *err)
 {
     struct sr_snapshot_header header = writer->point;
@@ -61,8 +61,8 @@ int sr_snapshot_writer_check_count(const struct sr_snapshot_writer *writer, uint
     }
     stat.ms_entries -= lmdb->digests.sums[SR_DIGEST_LINK_COUNT];
     if (stat.ms_entries != versions) {
-        return sr_err_set(err, SR_CORRUPT, "the index has %zu entries of %llu", stat.ms_entries,
-                          (unsigned long long)versions);
+        return sr_err_set(err, SR_CORRUPT, "the index has %zu entries, expected %llu",
+                          stat.ms_entries, (unsigned long long)versions);
     }
     return SR_OK;
 }
@@ -87,10 +87,10 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     int status;
 
     if (writer->failed || store == NULL) {
-        return sr_err_set(err, SR_CLOSED, "stage an image: it has failed before");
+        return sr_err_set(err, SR_CLOSED, "stage snapshot: aborted by an earlier error");
     }
     if (writer->position.revision != SR_SNAPSHOT_END) {
-        return sr_err_set(err, SR_AGAIN, "stage an image: chunks are missing");
+        return sr_err_set(err, SR_AGAIN, "stage snapshot: chunks are missing");
     }
     status =
         sr_snapshot_writer_flush(writer, false, err); /* finish a flush that ran out of space */
@@ -104,11 +104,11 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
         status = sr_store_drain_index_buffer(store, err);
     }
     if (status == SR_NO_SPACE) {
-        return sr_err_prefix(err, "stage an image");
+        return sr_err_prefix(err, "stage snapshot");
     }
     if (status == SR_OK) {
         status = verify(writer, err);
     }
     writer->failed = status != SR_OK;
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an image");
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage snapshot");
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of a snapshot writer. storage/backup/restore/staging.c needs it to add incremental
- * backups after the snapshot. Inside storage/ only.
+ * Defines the internals of a snapshot writer, which storage/backup/restore/staging.c needs to apply
+ * incremental backups after the snapshot. For use inside storage/ only.
  */
 #ifndef SR_STORAGE_SNAPSHOT_WRITER_IMPL_H
 #define SR_STORAGE_SNAPSHOT_WRITER_IMPL_H
@@ -11,7 +11,7 @@
 #include "storage/snapshot/new_cluster.h"
 
 struct sr_snapshot_writer {
-    struct sr_snapshot_writer_options options; /* dir is ours */
+    struct sr_snapshot_writer_options options; /* dir is owned */
     char *dir;
     const struct sr_snapshot_new_cluster *new_cluster; /* NULL: none */
     struct sr_store *store;
@@ -19,7 +19,7 @@ struct sr_snapshot_writer {
     struct sr_snapshot_position durable;
     struct sr_buf header; /* its chunk; empty: not there yet */
     struct sr_snapshot_header point;
-    uint8_t expected[SR_SNAPSHOT_HASH_BYTES]; /* content that the staged state must have */
+    uint8_t expected[SR_SNAPSHOT_HASH_BYTES]; /* expected hash of the staged state */
     bool failed;
 };
 
@@ -28,12 +28,13 @@ int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, struct sr_err *
 /* Flush what was put, if a flush is due or @force is set. If an earlier flush ran out of space, it
  * is finished first; nothing has been put since. Never call this in the middle of a revision. */
 int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, struct sr_err *err);
-/* Append the blocks in @reader to the audit log, but for those that it has. SR_CORRUPT. */
+/* Appends the blocks in @reader to the audit log, skipping those that it already has.
+ * SR_CORRUPT. */
 int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_reader *reader,
                                  struct sr_err *err);
 
-/* Whether the revision of @version has already changed the same name. The store treats that as a
- * bug, so damaged input must be refused first. A revision is always within one memtable. */
+/* Whether the revision of @version has already changed the same key. The store treats that as a
+ * bug, so corrupt input must be rejected first. A revision is always within one memtable. */
 bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
                                      const struct sr_snapshot_version *version);
 /* Take the point from @header: the next flush stores it with the state. The snapshot left out

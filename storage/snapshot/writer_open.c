@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens and closes a snapshot writer. If an earlier writer has saved its position in the directory,
- * the new one goes on from there. writer.c takes the chunks.
+ * Opens and closes a snapshot writer, resuming from the position that an earlier writer saved in
+ * the directory, if any. writer.c stages the chunks.
  */
 #include "base/alloc.h"
 #include "storage/snapshot/writer_impl.h"
 #include "storage/state/cluster/membership.h"
 
-/* How much a crash may cost. It is also the size of a transaction. */
+/* The size of a transaction, and thus the most work that a crash can lose. */
 #define STAGED_BYTES_MAX   ((size_t)4 * 1024 * 1024)
 #define STAGED_ENTRIES_MAX 50000
 
@@ -45,12 +45,12 @@ int sr_snapshot_writer_use_header(struct sr_snapshot_writer *writer, struct sr_b
     status = sr_snapshot_header_unpack((struct sr_bytes){writer->header.data, writer->header.size},
                                        &writer->point, err);
     if (status == SR_OK && writer->point.cluster_id != wanted) {
-        return sr_err_set(err, SR_REJECTED, "it is of another cluster");
+        return sr_err_set(err, SR_REJECTED, "the snapshot belongs to another cluster");
     }
     return status;
 }
 
-/* Read how far an earlier writer has got. It is fine if there was none. */
+/* Loads the position saved by an earlier writer, if there was one. */
 static int load_position(struct sr_snapshot_writer *writer, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
@@ -120,7 +120,7 @@ int sr_snapshot_writer_open_new_cluster(const struct sr_snapshot_writer_options 
     }
     if (status != SR_OK) {
         sr_snapshot_writer_close(writer);
-        return sr_err_prefix(err, "stage an image");
+        return sr_err_prefix(err, "stage snapshot");
     }
     *ret = writer;
     return SR_OK;

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies log entries. Each command makes at most one revision. All changes of an entry become
- * visible at once, and only then are clients answered.
+ * Applies Raft log entries. Each command creates at most one revision. All changes of an entry
+ * become visible at once, and only then are results delivered to clients.
  *
- *   unpack ──► permitted? ──► remembered? ──yes──► the first answer again
- *                                 └──no──► alarm? ──no──► validate ──► execute ──► remember, if it
- *                                                                                  has an id
+ *    unpack ──► authorized? ──► duplicate? ──yes──► return the original result
+ *                                   └──no──► alarm? ──no──► validate ──► execute ──► store result,
+ *                                                                                    if it has an
+ * ID
  *
- * Every node must reach the same state. So nothing here depends on a clock, on random numbers, or
- * on which node this is. Request ids are forgotten by the dates in commands, and the clock is read
- * for metrics only.
+ * Every node must reach the same state, so nothing here depends on a clock, random numbers, or the
+ * node's identity. Request IDs expire by command timestamps; the clock is read only for metrics.
  *
- * Bytes that no version can unpack are skipped. Nobody waits for their answer, as a node unpacks a
- * command before it proposes it. And all nodes agree that they change nothing. Bytes that a newer
- * version may have written stop the node, because other nodes understand them.
+ * Bytes that no version can unpack are skipped: all nodes agree that they change nothing, and no
+ * client waits for them, because a node unpacks a command before proposing it. Bytes that a newer
+ * version may have written stop the node, because other nodes may apply them.
  */
 #include <string.h>
 
@@ -105,12 +105,12 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
     return status;
 }
 
-/* Raft never goes back to an earlier term. An entry that does is not from this log. */
+/* Raft terms never decrease, so an entry with a lower term is not from this log. */
 static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
 {
     if (term < store->apply.term) {
-        return sr_err_set(err, SR_CORRUPT, "term %llu after term %llu", (unsigned long long)term,
-                          (unsigned long long)store->apply.term);
+        return sr_err_set(err, SR_CORRUPT, "term %llu is lower than the applied term %llu",
+                          (unsigned long long)term, (unsigned long long)store->apply.term);
     }
     store->apply.term = term;
     return SR_OK;
@@ -130,8 +130,8 @@ static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t
     return status;
 }
 
-/* Apply the puts that come next in @batch, and one other command if that ends them. The store
- * hears the keys of the puts first. */
+/* Applies the next run of puts in @batch, prefetching their keys first, and then the command that
+ * ends the run, if any. */
 static int apply_next_commands(struct sr_store *store, struct sr_batch_reader *batch,
                                const struct sr_outcome_sink *sink, struct sr_err *err)
 {
@@ -246,7 +246,7 @@ int sr_store_apply_configuration(struct sr_store *store, uint64_t index, uint64_
     }
     status = enter_term(store, term, &local);
     if (status == SR_OK && (size == 0 || size > SR_CONFIGURATION_BYTES_MAX)) {
-        status = sr_err_set(&local, SR_FORMAT, "a configuration of %zu bytes", size);
+        status = sr_err_set(&local, SR_FORMAT, "invalid Raft configuration size %zu", size);
     }
     if (status != SR_OK) {
         return fail_store(store, index, &local, err);

@@ -17,20 +17,21 @@ struct sr_apply_context {
     struct sr_statehash *hash;
     struct sr_audit_context audit;
     struct sr_subject_patterns patterns;
-    struct sr_access *access;    /* who may do what, at this point of the log */
-    struct sr_outcome *outcomes; /* wanted ones of the entry, until it is visible */
+    struct sr_access *access;    /* permissions at this point of the log */
+    struct sr_outcome *outcomes; /* the entry's wanted outcomes, held until it is visible */
     size_t outcome_count;
     size_t outcome_capacity;
     size_t body_bytes; /* of all of them */
 };
 
-/* store->applying, which the first call allocates. */
+/* Returns store->apply_context, which the first call allocates. */
 struct sr_apply_context *sr_apply_context_of(struct sr_store *store);
 
 /* ---- execute.c ---- */
 
-/* Execute @command, or find its first answer, and fill @outcome. @wanted: somebody on this node
- * waits for it. A refusal is in @outcome; any status but SR_OK must fail the store. */
+/* Executes @command, or finds its original result, and fills @outcome. @wanted: a caller on this
+ * node is waiting for it. A rejection is reported in @outcome; any status but SR_OK must fail the
+ * store. */
 int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
                     struct sr_outcome *outcome, struct sr_err *err);
 

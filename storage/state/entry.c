@@ -4,7 +4,7 @@
 #include "proto/batch.h"
 #include "storage/mvcc/store_internal.h"
 
-/* Whether @entry is a batch. A batch of a newer format counts too: the store refuses it, and the
+/* Whether @entry is a batch. A batch of a newer format counts too: the store rejects it, and the
  * node stops. */
 static bool is_batch(const struct sr_raftlog_entry *entry)
 {

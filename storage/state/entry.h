@@ -8,11 +8,11 @@
 #include "storage/mvcc/store.h"
 #include "storage/raftlog/raftlog.h"
 
-/* Apply @entry, whose index is @index. For each type there is a function in storage/mvcc/store.h,
- * which also describes the thread, @sink and the errors.
+/* Applies @entry at @index. storage/mvcc/store.h has a function for each entry type, and describes
+ * the thread, @sink, and the errors.
  *
- * A command entry that is cut short, or is no batch of its term, only advances the applied index.
- * All nodes agree on that, as they have the same bytes: disks and connections authenticate them. */
+ * A command entry that is truncated, or is not a batch of its term, only advances the applied
+ * index. All nodes agree on that, because disks and connections authenticate the bytes. */
 int sr_entry_apply(struct sr_store *store, uint64_t index, const struct sr_raftlog_entry *entry,
                    const struct sr_outcome_sink *sink, struct sr_err *err);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Executes one command of a log entry, if its caller may, and unless its request id has an answer
- * already. Each operation has its case here. The rules of apply.c hold: no clock, no chance, and
- * the same state on every node.
+ * Executes one command of a log entry, if its caller is authorized and its request ID has no result
+ * yet. Each operation has its case here. As in apply.c, execution must be deterministic: no clock
+ * and no random numbers.
  */
 #include "base/check.h"
 #include "proto/budgets.h"
@@ -119,7 +119,7 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
                                   &outcome->error, err);
         break;
     default:
-        return sr_err_set(err, SR_FORMAT, "an operation that this version does not know");
+        return sr_err_set(err, SR_FORMAT, "this version does not support the operation");
     }
     if (status == SR_OK) {
         status = sr_change_end(&change, err);
@@ -128,10 +128,10 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
     return status;
 }
 
-/* How large an answer may become. If nobody waits for it, it is built only to be remembered. With
- * @wanted, it may use what the other answers of this entry leave. The limit must never decide what
- * is remembered, as it differs between nodes. So it is at least twice the size that can be
- * remembered: an answer is a little larger while it is being built. */
+/* Returns the size limit of a response. Without @wanted, it is built only for deduplication; with
+ * it, it may use what the entry's other responses leave. The limit differs between nodes, so it
+ * must never decide what is stored. It is therefore at least twice the storable size, since a
+ * response is slightly larger while it is being built. */
 static size_t body_limit(const struct sr_apply_context *context, bool wanted)
 {
     const size_t min_bytes = (size_t)2 * SR_DEDUP_RESULT_BYTES_MAX;
@@ -140,9 +140,9 @@ static size_t body_limit(const struct sr_apply_context *context, bool wanted)
     return wanted && left > min_bytes ? left : min_bytes;
 }
 
-/* The node that took the command has asked the same. But permissions may have changed since then:
- * nothing succeeds after the change that took its permission, not even a remembered answer. The
- * digest ensures that a replay is checked for the request that made the answer. */
+/* Authorizes @command again, because permissions may have changed since the receiving node checked
+ * them. Nothing succeeds after its permission is revoked, not even a duplicate. The digest ensures
+ * that a duplicate is authorized for the request that produced the result. */
 static int check_caller(struct sr_store *store, const Strongroom__Command *command,
                         enum sr_api_error *ret_error, struct sr_err *err)
 {
@@ -157,8 +157,8 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
                                      : SR_OK;
 }
 
-/* An answer may have records, so it belongs to its user. The first try may have come before
- * authentication was on. SR_NOT_FOUND: remember the answer under @ret_name. */
+/* Looks up a stored result. A result may contain records, so it belongs to its user, but the first
+ * attempt may predate authentication. SR_NOT_FOUND: store the result under @ret_name. */
 static int find_original_result(struct sr_store *store, const Strongroom__Command *command,
                                 struct sr_request_name *ret_name, struct sr_outcome *outcome,
                                 struct sr_err *err)
@@ -209,7 +209,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     }
     if (outcome->error != SR_API_NONE) {
         outcome->revision = store->apply.revision;
-        return SR_OK; /* not remembered: without the alarm, the same request may succeed */
+        return SR_OK; /* not stored: without the alarm, the same request may succeed */
     }
     struct sr_reply reply = {.wanted = wanted || has_id,
                              .limit = body_limit(store->apply_context, wanted)};
@@ -225,8 +225,8 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         reply.buf = (struct sr_buf){0};
     }
     sr_buf_close(&reply.buf);
-    /* When the members have changed meanwhile, the request is sent again, maybe with the same id.
-     * So this outcome is not remembered. */
+    /* After a membership change the request is retried, possibly with the same ID, so this outcome
+     * is not stored. */
     if (status == SR_OK && has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED) {
         status = sr_subject_result_store(store, &name, command->request_digest, outcome,
                                          reply.too_large, &subjects, err);

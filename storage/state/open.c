@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening and closing a store. Here the generic tables of storage/mvcc meet the parts and the
- * commands that give them a meaning.
+ * Opens and closes a store, connecting the generic tables of storage/mvcc to the system records and
+ * commands of storage/state.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -34,8 +34,7 @@ static void set_options(struct sr_store *store, const struct sr_store_options *o
     }
 }
 
-/* Load what the last flush wrote, the entries that are missing in its index, and the memory of
- * request ids. */
+/* Loads what the last flush wrote, the entries missing from its index, and the request IDs. */
 static int load(struct sr_store *store, struct sr_err *err)
 {
     MDB_txn *txn;
@@ -72,9 +71,8 @@ static int load(struct sr_store *store, struct sr_err *err)
     return status;
 }
 
-/* One process never leaves this many entries. So several in a row were stopped before they had
- * written theirs to the index: write them all now. If the disk is full, later flushes go on with
- * it. */
+/* Drains an oversized index buffer. One process never leaves this many entries, so several in a row
+ * must have stopped before indexing theirs. If the disk is full, later flushes continue. */
 static int limit_index_buffer(struct sr_store *store, struct sr_err *err)
 {
     int status = SR_OK;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One row for each replicated part. The names, flags and events here are stored on disks, in
- * snapshots and in the state hash, so they must never change.
+ * Lists the system record types. Their names, flags, and events are stored on disk, in snapshots,
+ * and in the state hash, so they must never change.
  */
 #include "storage/state/system_records.h"
 
@@ -17,8 +17,8 @@ const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
                               .event = 4,
                               .check = sr_membership_check,
                               .published = sr_membership_published},
-    [SR_SYSTEM_CATALOG] = {.name = "offsite",
-                           .secret_name = "offsite-secret",
+    [SR_SYSTEM_CATALOG] = {.name = "backup",
+                           .secret_name = "backup-secret",
                            .secret_bytes = SR_BACKUP_SECRET_BYTES,
                            .snapshot_flag = 1,
                            .is_cluster_local = true,

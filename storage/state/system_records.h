@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The table of replicated parts, with one row for each (storage/mvcc/system_record.h).
+ * Declares the table of system record types (storage/mvcc/system_record.h).
  */
 #ifndef SR_STORAGE_STATE_SYSTEM_RECORDS_H
 #define SR_STORAGE_STATE_SYSTEM_RECORDS_H

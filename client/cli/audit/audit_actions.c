@@ -58,8 +58,9 @@ static json_t *print_copy(const struct sr_audit_copy *copy)
                   copy->name, first, checkpoint->head.number,
                   sr_rfc3339_text(checkpoint->message->time_ms, time),
                   sr_audit_link_text(&checkpoint->head, head), signer);
-    uint64_t moved =
-        sr_audit_proof_lacks_moved(checkpoint) ? first - 1 - checkpoint->expiry.base.number : 0;
+    uint64_t moved = sr_audit_checkpoint_omits_moved(checkpoint)
+                         ? first - 1 - checkpoint->expiry.base.number
+                         : 0;
     if (moved > 0) {
         output_result(NULL, "  moved      %" PRIu64 " earlier entries are at the backup targets\n",
                       moved);
@@ -143,8 +144,8 @@ static int check_signers(struct audit *audit)
         const struct sr_audit_copy *copy = log->copies[i];
         const char *error = check_signer_trust(audit, copy);
         if (error != NULL) {
-            return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the proof: foreign: %s", copy->name,
-                              error);
+            return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the checkpoint: foreign: %s",
+                              copy->name, error);
         }
         if (last->is_current &&
             copy->checkpoint.head.number <= last->checkpoint.prune_record.base.number) {
@@ -174,7 +175,7 @@ static int cover_moved(struct audit *audit, const char *action)
     if (audit->from_count > 0) {
         return audit_log_add_moved(log, &audit->err);
     }
-    if (sr_audit_proof_lacks_moved(&last->checkpoint)) {
+    if (sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
         output_warning("entries %" PRIu64 " to %" PRIu64
                        " were moved to the backup targets and are NOT included: run "
                        "`strongroom audit %s --from URL --recovery-key FILE` to include them",

@@ -69,7 +69,8 @@ void report_check_audit_coverage(struct report *report)
     if (policy != NULL && !json_is_true(json_object_get(policy, "enabled"))) {
         report_add_finding(report, REPORT_ATTENTION, "The audit is off: nothing is recorded.");
     }
-    if (err->status == SR_OK && sr_audit_proof_lacks_moved(&report->log.copies[0]->checkpoint) &&
+    if (err->status == SR_OK &&
+        sr_audit_checkpoint_omits_moved(&report->log.copies[0]->checkpoint) &&
         report->query.since_ms <= report->first_entry_ms) {
         report_add_finding(
             report, REPORT_UNKNOWN,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes and reads blocks. The seal binds a block to its place, and the chain shows what is
- * missing.
+ * Writes and reads audit blocks. Authenticated encryption binds each block to its position, and the
+ * hash chain reveals missing blocks.
  */
 #include "storage/mvcc/audit/audit_table.h"
 
@@ -15,7 +15,7 @@
 
 #define NAME "audit"
 
-/* All nodes must cut the chunks of a snapshot at the same places. */
+/* All nodes must split the chunks of a snapshot at the same positions. */
 #define READ_BYTES ((size_t)256 * 1024)
 
 struct sr_audit_row {
@@ -165,7 +165,7 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
     mdb_cursor_close(rows);
     if (code != 0) {
         return code == MDB_NOTFOUND
-                   ? sr_audit_corrupt(err, number, "truncated: the log ends before it")
+                   ? sr_audit_corrupt(err, number, "truncated: the log ends before this entry")
                    : sr_lmdb_failed(code, "read", err);
     }
     size_t size = encrypted.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
@@ -177,7 +177,7 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
                                         (struct sr_bytes){encrypted.mv_data, encrypted.mv_size},
                                         sr_buf_extend(&cursor->plain, size), err);
     if (status != SR_OK || !sr_audit_block_open((struct sr_bytes){cursor->plain.data, size}, ret)) {
-        return sr_audit_corrupt(err, number, "edited or moved: the seal of its block is broken");
+        return sr_audit_corrupt(err, number, "edited or moved: block authentication failed");
     }
     return ret->first <= number ? SR_OK : sr_audit_corrupt(err, number, "deleted");
 }
@@ -187,7 +187,7 @@ static int pruned(uint64_t base, struct sr_err *err)
     return sr_err_set(err, SR_REJECTED, "the audit log is pruned up to entry %" PRIu64, base);
 }
 
-/* The block that has entry @number. */
+/* Finds the block that contains entry @number. */
 static int find(struct sr_audit_cursor *cursor, uint64_t number, struct sr_audit_block *ret,
                 struct sr_err *err)
 {
@@ -243,7 +243,7 @@ int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, st
     if (status == SR_OK && cursor->at.number >= head->number &&
         !sr_audit_link_equal(&cursor->at, head)) {
         status =
-            sr_audit_corrupt(err, ret->first, "forked: its block is not the head of the state");
+            sr_audit_corrupt(err, ret->first, "forked: the block does not match the stored head");
     }
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The blocks of the audit log in a store. They ride in the memtable, and a flush appends them.
+ * Stores the blocks of the audit log. They are buffered in the memtable until a flush appends them.
  *
- *   audit          number of the block's last entry u64 -> the block, sealed
- *   meta "audit"   base and head of the chain, sealed; absent: there is no entry
+ *    audit          number of the block's last entry u64 -> encrypted block
+ *    meta "audit"   base and head of the chain, encrypted; absent if the log is empty
  */
 #ifndef SR_STORAGE_MVCC_AUDIT_AUDIT_TABLE_H
 #define SR_STORAGE_MVCC_AUDIT_AUDIT_TABLE_H
@@ -13,7 +13,7 @@
 #include "storage/mvcc/memtable/memtable.h"
 #include "storage/mvcc/view.h"
 
-/* Apply thread: make a copy of @block the head. The caller has seen to it that it follows. */
+/* Apply thread: appends a copy of @block, which must follow the current head. */
 void sr_audit_append(struct sr_store *store, const struct sr_audit_block *block);
 
 /* Flush thread: write the blocks of @memtable. With @may_remove, delete those that are pruned. */
@@ -23,22 +23,22 @@ int sr_audit_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtabl
 /* lmdb.c: open the table; @flags is MDB_CREATE or 0. */
 int sr_audit_table_open(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err);
 
-/* The entries that @txn has; zeros if there are none. */
+/* Loads the span of entries stored in @txn; zeros if there are none. */
 int sr_audit_span_load(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_audit_span *ret,
                        struct sr_err *err);
 
 /* Any thread: the entries that new views see. */
 struct sr_audit_span sr_store_audit_span(struct sr_store *store);
 
-/* Reads blocks, and checks that each follows the one before. It lives no longer than its view. */
+/* Reads blocks and verifies that each follows the previous one. Must not outlive its view. */
 struct sr_audit_cursor {
-    struct sr_audit_span span; /* what must be there */
+    struct sr_audit_span span; /* the expected entries */
     struct sr_audit_link at;   /* the next block follows this */
     struct sr_decryptor *decryptor;
     MDB_txn *txn;
     bool has_table;
     const struct sr_audit_row *rows[2]; /* the first of the active and of the frozen memtable */
-    const struct sr_audit_row *last;    /* that was read of them */
+    const struct sr_audit_row *last;    /* last memtable row read */
     struct sr_buf plain;
 };
 
@@ -46,9 +46,9 @@ struct sr_audit_cursor {
 struct sr_audit_cursor sr_audit_cursor_of(struct sr_view *view, const struct sr_audit_span *span);
 void sr_audit_cursor_close(struct sr_audit_cursor *cursor);
 
-/* Move to the last end of a block that is not behind entry @after, which may be any number.
- * SR_REJECTED: that is pruned. SR_LIMIT: try another view. SR_CORRUPT names the place, and the
- * caller lets the store fail. */
+/* Moves to the last block boundary at or before entry @after, which may be any number. SR_REJECTED:
+ * already pruned. SR_LIMIT: retry with a new view. SR_CORRUPT includes the position; the caller
+ * must fail the store. */
 int sr_audit_seek(struct sr_audit_cursor *cursor, uint64_t after, struct sr_err *err);
 
 /* Read the next block, which is valid until the next call. The cursor must be before the head.
@@ -60,7 +60,7 @@ int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, st
 int sr_audit_read(struct sr_view *view, const struct sr_audit_span *span, uint64_t *after,
                   struct sr_buf *out, struct sr_err *err);
 
-/* Let @store fail if @status, from one of these, says that it is damaged. Returns @status. */
+/* Fails @store if @status, from a function above, indicates corruption. Returns @status. */
 int sr_audit_fail_if_corrupt(struct sr_store *store, int status, const struct sr_err *err);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The clock advances with the dates of commands and sets a mark every half minute. When a mark is
- * old enough, all ids before it are forgotten.
+ * Advances the deduplication clock from command timestamps and takes a sample every 30 seconds.
+ * When a sample is old enough, all request IDs before it expire.
  */
 #include "storage/mvcc/dedup/request_clock.h"
 
@@ -13,8 +13,8 @@
 #define SAMPLE_INTERVAL_MS 30000
 /* How far one command may advance the clock. */
 #define STEP_MS 1000
-/* If this many commands in a row are over a minute older than the latest date, that date was
- * wrong. */
+/* If this many consecutive commands are over a minute older than the latest timestamp, that
+ * timestamp is considered wrong. */
 #define EARLIER_MS  60000
 #define EARLIER_MAX 65536
 
@@ -91,7 +91,7 @@ int sr_request_clock_unpack(const uint8_t in[SR_REQUEST_CLOCK_BYTES], struct sr_
                                      .first = sr_get_u64(in + 24)};
     uint64_t at_ms = 0;
     uint64_t number = clock.first;
-    /* Full, there must be one that is passed before the next is made. */
+    /* When the array is full, a sample must expire before the next is added. */
     bool is_valid = clock.sample_count <= SR_REQUEST_RETENTION_MS / SAMPLE_INTERVAL_MS + 1 &&
                     clock.now_ms < UINT64_MAX / 2 && clock.earlier < EARLIER_MAX;
     for (uint32_t i = 0; is_valid && i < clock.sample_count; i++) {
@@ -104,7 +104,7 @@ int sr_request_clock_unpack(const uint8_t in[SR_REQUEST_CLOCK_BYTES], struct sr_
         at_ms = clock.samples[i].at_ms;
     }
     if (!is_valid) {
-        return sr_err_set(err, SR_CORRUPT, "the clock of remembered requests is impossible");
+        return sr_err_set(err, SR_CORRUPT, "invalid deduplication clock");
     }
     *ret = clock;
     return SR_OK;

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides when request ids are forgotten, by a clock that runs in the log. The clock is part of the
- * replicated state. So all nodes forget the same ids at the same entry, whatever their own clocks
- * say.
+ * Decides when request IDs expire, using a logical clock driven by the Raft log. The clock is
+ * replicated state, so all nodes expire the same IDs at the same entry, regardless of their own
+ * clocks.
  *
- *   dates of commands ──► now ──► marks (now, number) ──► first: ids before it are forgotten
+ *    command timestamps ──► now ──► samples (now, number) ──► first: earlier IDs have expired
  *
- * Each command carries the date of the node that took it, so dates may jump. The clock advances
- * when a command has a later date than all before, and by at most one second for each command. So a
- * node's clock that runs ahead makes nobody forget too early. A cluster with few writes remembers
- * for longer.
+ * Each command carries the wall time of the node that received it, so timestamps may jump. The
+ * clock advances only on a new latest timestamp, and by at most one second per command, so a fast
+ * node clock cannot expire IDs early. A cluster with few writes retains IDs longer.
  */
 #ifndef SR_STORAGE_MVCC_DEDUP_REQUEST_CLOCK_H
 #define SR_STORAGE_MVCC_DEDUP_REQUEST_CLOCK_H
@@ -19,25 +18,24 @@
 
 #include "base/err.h"
 
-/* How long ids are remembered at least. The promise is ten minutes; the rest allows for jumping
- * clocks. */
+/* Minimum retention of IDs. The guarantee is ten minutes; the rest is margin for clock jumps. */
 #define SR_REQUEST_RETENTION_MS ((uint64_t)12 * 60 * 1000)
-/* One mark for each half minute of that time, and a few more. */
+/* One sample per 30 seconds of retention, plus a margin. */
 #define SR_REQUEST_SAMPLES_MAX 32
 
 struct sr_request_clock {
-    uint64_t now_ms;    /* how far the clock has run */
-    uint64_t latest_ms; /* the latest date of a command */
-    uint32_t earlier;   /* commands in a row whose dates are much earlier */
+    uint64_t now_ms;    /* logical time */
+    uint64_t latest_ms; /* latest command timestamp */
+    uint32_t earlier;   /* consecutive commands with much earlier timestamps */
     uint32_t sample_count;
-    uint64_t first; /* number of the oldest id that is remembered */
+    uint64_t first; /* number of the oldest retained ID */
     struct {
         uint64_t at_ms;
-        uint64_t number; /* ids before it are at least as old as the mark */
+        uint64_t number; /* IDs before it are at least as old as the sample */
     } samples[SR_REQUEST_SAMPLES_MAX];
 };
 
-/* Advance the clock for a command of @wall_ms. @next is the number that the next id gets. */
+/* Advances the clock for a command with timestamp @wall_ms. @next is the number of the next ID. */
 void sr_request_clock_tick(struct sr_request_clock *clock, uint64_t wall_ms, uint64_t next);
 
 #define SR_REQUEST_CLOCK_BYTES (8 + 8 + 4 + 4 + 8 + SR_REQUEST_SAMPLES_MAX * 16)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Remembering answers and finding them again: in the ring (request_ring.h) while they are fresh, in
- * the table `request` later.
+ * Stores and looks up deduplicated results: in the ring (request_ring.h) until they are flushed,
+ * then in the `request` table.
  */
 #include "storage/mvcc/dedup/request_ids.h"
 
@@ -14,7 +14,7 @@
 #include "storage/mvcc/dedup/request_record.h"
 #include "storage/mvcc/dedup/request_ring.h"
 
-/* How many forgotten answers one transaction deletes. */
+/* Maximum number of expired results deleted per transaction. */
 #define REMOVED_MAX 100000
 
 void sr_requests_tick(struct sr_store *store, uint64_t wall_ms)
@@ -70,8 +70,8 @@ static void copy_result(const struct sr_dedup_entry *item, uint64_t digest, stru
     sr_buf_append(&ret->body, item->body, item->size);
 }
 
-/* Read an answer from LMDB. This is rare, so it uses a new transaction: an older one might not see
- * the answer yet. */
+/* Reads a result from LMDB. This is rare, so it uses a new transaction; an older one might not see
+ * the result yet. */
 static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr_request_name *name,
                         uint64_t digest, struct sr_outcome *ret, struct sr_err *err)
 {
@@ -90,11 +90,12 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
         code = mdb_get(txn, store->lmdb.request, &key, &value);
     }
     if (code == MDB_NOTFOUND) {
-        status = sr_err_set(err, SR_CORRUPT, "request %llu is missing", (unsigned long long)number);
+        status = sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is missing",
+                            (unsigned long long)number);
         goto out;
     }
     if (code != 0) {
-        status = sr_lmdb_failed(code, "read a remembered request", err);
+        status = sr_lmdb_failed(code, "read deduplication entry", err);
         goto out;
     }
     status = sr_request_record_decrypt(&decryptor, txn, &key, &value, &item, err);
@@ -103,7 +104,8 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
     }
     if (memcmp(&item->name, name, sizeof(*name)) != 0) {
         status =
-            sr_err_set(err, SR_CORRUPT, "request %llu is another one", (unsigned long long)number);
+            sr_err_set(err, SR_CORRUPT, "deduplication entry %llu belongs to a different request",
+                       (unsigned long long)number);
         goto out;
     }
     copy_result(item, digest, ret);
@@ -131,7 +133,7 @@ int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
     return find_on_disk(store, number, name, digest, ret, err);
 }
 
-/* On its way to disk with @active. */
+/* Queues @item to be flushed with @active. */
 static void add_to_table(struct sr_memtable *active, struct sr_dedup_entry *item)
 {
     if (active->dedup_last == NULL) {
@@ -174,7 +176,7 @@ int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from
 {
     struct sr_requests *requests = store->requests;
     if (from->number != requests->next || sr_request_ring_has(requests, &from->name)) {
-        return sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
+        return sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
                           (unsigned long long)from->number);
     }
     struct sr_dedup_entry *item = sr_memdup(from, sizeof(*from) + from->size);
@@ -219,7 +221,7 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
     MDB_val key = {sizeof(first), first};
     MDB_val value = {0};
     int status = SR_OK;
-    sr_put_u64(first, clock->first); /* what was forgotten may not have been removed yet */
+    sr_put_u64(first, clock->first); /* expired entries may not have been removed yet */
     sr_request_ring_start(requests, clock->first);
     int code = mdb_cursor_open(txn, store->lmdb.request, &cursor);
     if (code == 0) {
@@ -234,7 +236,7 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
         if (item->number == requests->next && !sr_request_ring_has(requests, &item->name)) {
             sr_request_ring_add(requests, store->options.timed_requests_max, &item->name, NULL);
         } else {
-            status = sr_err_set(err, SR_CORRUPT, "remembered requests: %llu is out of order",
+            status = sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
                                 (unsigned long long)item->number);
         }
         sr_free(item);
@@ -243,7 +245,7 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
         }
     }
     if (code != MDB_NOTFOUND) {
-        status = sr_lmdb_failed(code, "read remembered requests", err);
+        status = sr_lmdb_failed(code, "read deduplication entries", err);
         goto out;
     }
     store->requests = requests;
@@ -254,7 +256,7 @@ out:
     return status;
 }
 
-/* Delete the answers before number @first from LMDB, or as many of them as one call may. */
+/* Deletes up to REMOVED_MAX results before number @first from LMDB. */
 static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first, struct sr_err *err)
 {
     MDB_cursor *cursor = NULL;
@@ -270,8 +272,9 @@ static int remove_expired(struct sr_store *store, MDB_txn *txn, uint64_t first, 
         code = mdb_cursor_del(cursor, 0);
     }
     mdb_cursor_close(cursor);
-    return code == 0 || code == MDB_NOTFOUND ? SR_OK
-                                             : sr_lmdb_failed(code, "forget old requests", err);
+    return code == 0 || code == MDB_NOTFOUND
+               ? SR_OK
+               : sr_lmdb_failed(code, "remove expired deduplication entries", err);
 }
 
 /* The clock is stored with the ids that it belongs to. */

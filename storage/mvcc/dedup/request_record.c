@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs, parses, encrypts and decrypts remembered answers. An error text that this version does not
- * know is refused with SR_FORMAT.
+ * Packs, parses, encrypts, and decrypts deduplication entries. An error text that this version does
+ * not know is rejected with SR_FORMAT.
  */
 #include "storage/mvcc/dedup/request_record.h"
 
@@ -69,7 +69,7 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_de
     enum sr_api_error error = SR_API_NONE;
     if (reader.failed || format != RECORD_FORMAT || flags > FLAG_WITHOUT_BODY ||
         error_of_text(text, &error) != SR_OK) {
-        return sr_err_set(err, SR_FORMAT, "remembered request %llu: unknown format %u",
+        return sr_err_set(err, SR_FORMAT, "deduplication entry %llu: unknown format %u",
                           (unsigned long long)number, format);
     }
     size_t size = sr_reader_left(&reader);
@@ -92,7 +92,7 @@ int sr_request_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, cons
 {
     if (key->mv_size != SR_REQUEST_KEY_BYTES ||
         encrypted->mv_size < SR_ENCRYPTED_OVERHEAD_BYTES + RECORD_HEADER_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "remembered request: bad size");
+        return sr_err_set(err, SR_CORRUPT, "deduplication entry: invalid size");
     }
     size_t size = encrypted->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
     uint8_t *plain = sr_alloc(size);
@@ -103,7 +103,7 @@ int sr_request_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, cons
         status = sr_request_record_parse(sr_get_u64(key->mv_data), (struct sr_bytes){plain, size},
                                          ret, err);
     } else {
-        (void)sr_err_prefix(err, "remembered request");
+        (void)sr_err_prefix(err, "deduplication entry");
     }
     sr_secret_wipe(plain, size);
     sr_free(plain);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How the table `request` stores a remembered answer: encrypted, and bound to its number.
+ * Defines the rows of the `request` table. Each is encrypted and bound to its number.
  *
- *   format u8 = 1, flags u8 (1: without body), revision u64, name 16, request digest u64,
- *   size of error text u16, error text, body
+ *    format u8 = 1, flags u8 (1: without body), revision u64, name 16, request digest u64,
+ *    size of error text u16, error text, body
  *
- * The error is stored as its text, because the numbers of enum sr_api_error may change.
+ * The error is stored as text, because the values of enum sr_api_error may change.
  */
 #ifndef SR_STORAGE_MVCC_DEDUP_REQUEST_RECORD_H
 #define SR_STORAGE_MVCC_DEDUP_REQUEST_RECORD_H
@@ -14,12 +14,11 @@
 
 #define SR_REQUEST_KEY_BYTES 8
 
-/* Pack @item to @out, not encrypted; and parse such bytes. Release *@ret with sr_free.
- * SR_FORMAT. */
+/* Pack and parse the unencrypted form. Free *@ret with sr_free. SR_FORMAT. */
 void sr_request_record_pack(const struct sr_dedup_entry *item, struct sr_buf *out);
 int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_dedup_entry **ret,
                             struct sr_err *err);
-/* Replace the content of @ret_encrypted by the sealed record of @item. */
+/* Replaces the contents of @ret_encrypted with the encrypted record of @item. */
 int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_dedup_entry *item,
                               struct sr_buf *ret_encrypted, struct sr_err *err);
 /* Decrypt and parse a record. Release *@ret with sr_free. SR_CORRUPT, SR_FORMAT. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The hash table uses open addressing and is at most half full. It and the ring double when they
- * become too small. Their content moves by and by: millions at once would stop all writes for a
- * second. The hash is seeded, so nobody can choose names that collide.
+ * Implements the ring and its open-addressing hash table, which is at most half full. Both double
+ * when the ring is full. Entries migrate incrementally, because moving millions at once would stall
+ * writes for a second. The hash is seeded, so clients cannot force collisions.
  */
 #include "storage/mvcc/dedup/request_ring.h"
 
@@ -13,11 +13,11 @@
 #include "proto/limits.h"
 
 #define INITIAL_RING_SIZE ((size_t)4096)
-/* With each new name. So the former ring is gone long before the new one is full. */
+/* Drains the old ring long before the new one is full. */
 #define MIGRATIONS_PER_ADD 4
 
 _Static_assert((SR_DEDUP_TIMED_ENTRIES_MAX & (SR_DEDUP_TIMED_ENTRIES_MAX - 1)) == 0,
-               "doubled up to it");
+               "must be a power of two");
 
 static struct sr_request_ring ring_of(size_t size)
 {
@@ -93,7 +93,7 @@ static size_t find_slot(const struct sr_requests *requests, const struct sr_requ
     return slot;
 }
 
-/* Take @name out, and move up the entries that were stored further on because of it. */
+/* Removes @name and shifts back the entries that it displaced. */
 static void remove_from_table(struct sr_requests *requests, const struct sr_request_name *name)
 {
     struct sr_request_ring *ring = &requests->ring;
@@ -114,12 +114,12 @@ static void put(struct sr_requests *requests, uint64_t number, struct sr_request
     struct sr_request_ring *ring = &requests->ring;
     size_t slot = find_slot(requests, ring, &item.name);
     size_t at = number & (ring->size - 1);
-    sr_check(ring->table[slot] == 0); /* found before, or written once */
+    sr_check(ring->table[slot] == 0); /* callers never add duplicates */
     ring->slots[at] = item;
     ring->table[slot] = (uint32_t)at + 1;
 }
 
-/* The number of @name in @ring, whose numbers begin at @first. UINT64_MAX: it has none. */
+/* Returns the number of @name in @ring, whose numbers start at @first, or UINT64_MAX if absent. */
 static uint64_t number_in(const struct sr_requests *requests, const struct sr_request_ring *ring,
                           uint64_t first, const struct sr_request_name *name)
 {
@@ -160,7 +160,7 @@ void sr_request_ring_evict(struct sr_requests *requests)
 {
     sr_check(requests->first < requests->next);
     struct sr_request_slot *item = slot_of(requests, requests->first);
-    if (requests->first >= requests->old_end) { /* the former table stays as it is */
+    if (requests->first >= requests->old_end) { /* the old table is never modified */
         remove_from_table(requests, &item->name);
     }
     sr_dedup_entry_unref(item->unflushed);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The request ids in memory: a ring with the latest numbers, and a hash table from names to places
- * in the ring. request_ids.c decides what is remembered, and for how long. Apply thread.
+ * Holds request IDs in memory: a ring indexed by number, and a hash table from names to ring slots.
+ * request_ids.c decides what is retained and for how long. Apply thread only.
  */
 #ifndef SR_STORAGE_MVCC_DEDUP_REQUEST_RING_H
 #define SR_STORAGE_MVCC_DEDUP_REQUEST_RING_H
@@ -10,46 +10,46 @@
 
 struct sr_request_slot {
     struct sr_request_name name;
-    struct sr_dedup_entry *unflushed; /* NULL: the answer is in LMDB */
+    struct sr_dedup_entry *unflushed; /* NULL: the result is in LMDB */
 };
 
 struct sr_request_ring {
-    size_t size;                   /* a power of two; the table has twice as much */
+    size_t size;                   /* a power of two; the table is twice as large */
     struct sr_request_slot *slots; /* number modulo size */
-    uint32_t *table;               /* place + 1; 0 is empty */
+    uint32_t *table;               /* slot index + 1; 0 is empty */
 };
 
 struct sr_requests {
     uint64_t seed[2];
-    uint64_t first; /* oldest number that is remembered */
-    uint64_t next;  /* number of the next one; equal to first when nothing is remembered */
-    uint64_t first_unflushed; /* places before it have no fresh answer */
+    uint64_t first;           /* oldest retained number */
+    uint64_t next;            /* next number to assign; equals first when empty */
+    uint64_t first_unflushed; /* results before this number are on disk */
     struct sr_request_ring ring;
-    /* The ring before the last growth, while it has numbers. They move over, the newest first. */
+    /* The ring before the last resize, until it is drained. Entries migrate newest first. */
     struct sr_request_ring old;
-    uint64_t old_first; /* `first` at that growth */
-    uint64_t old_end;   /* numbers before it are in the former ring */
+    uint64_t old_first; /* `first` at that resize */
+    uint64_t old_end;   /* lower numbers are in the old ring */
 };
 
-/* An empty ring that begins at number 0. */
+/* Creates an empty ring that starts at number 0. */
 struct sr_requests *sr_request_ring_new(const uint8_t seed[16]);
-/* Let the numbers begin at @first. Only while nothing is remembered. */
+/* Starts numbering at @first. The ring must be empty. */
 void sr_request_ring_start(struct sr_requests *requests, uint64_t first);
 
-/* Remember @name under the next number, and forget the oldest if there are @capacity already. Takes
- * over the reference @unflushed. @name must not be remembered yet. */
+/* Adds @name, which must be new, under the next number, evicting the oldest entry at @capacity.
+ * Takes ownership of the reference @unflushed. */
 void sr_request_ring_add(struct sr_requests *requests, size_t capacity,
                          const struct sr_request_name *name, struct sr_dedup_entry *unflushed);
 void sr_request_ring_evict(struct sr_requests *requests); /* the oldest, which must exist */
-/* Release the answers that are on disk by now. */
+/* Releases the results that have been flushed. */
 void sr_request_ring_drop_durable(struct sr_requests *requests);
 
 bool sr_request_ring_has(const struct sr_requests *requests, const struct sr_request_name *name);
-/* The number of @name, and its answer; NULL: that is in LMDB. False: it is not remembered. */
+/* Gets the number of @name and its result (NULL if that is in LMDB). Returns false if absent. */
 bool sr_request_ring_find(const struct sr_requests *requests, const struct sr_request_name *name,
                           uint64_t *ret_number, const struct sr_dedup_entry **ret_unflushed);
 
-/* Any thread: release a reference to an answer. NULL is fine. */
+/* Any thread: releases a reference to @item, which may be NULL. */
 void sr_dedup_entry_unref(struct sr_dedup_entry *item);
 
 #endif

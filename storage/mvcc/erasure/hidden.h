@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The subjects whose erasure is in its grace period (decision 0079). Their records are stored as
- * before, but sr_view_get and scans skip them at every revision. The list belongs to one version of
- * the erasure record and never changes, so any thread may read it.
+ * Lists the subjects whose erasure is in its grace period (decision 0079). Their records remain
+ * stored, but sr_view_get and scans skip them at every revision. The list belongs to one version of
+ * the erasure state and is immutable, so any thread may read it.
  */
 #ifndef SR_STORAGE_MVCC_ERASURE_HIDDEN_H
 #define SR_STORAGE_MVCC_ERASURE_HIDDEN_H
@@ -26,8 +26,7 @@ struct sr_hidden {
 /* The hidden subject of @key, or NULL. @erasure is a version of SR_SYSTEM_ERASURE, or NULL. */
 const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure,
                                                struct sr_bytes key);
-/* The same for the state that @view shows. Valid while the view is open and the record unchanged.
- */
+/* The same for @view. Valid while the view is open and the erasure state is unchanged. */
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key);
 /* The epoch of the list that @view uses; 0: no subject was ever hidden. */
 uint32_t sr_view_hidden_epoch(const struct sr_view *view);

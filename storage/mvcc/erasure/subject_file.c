@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each frame has a key of its own, and is bound to its file and its place there. A frame begins in
- * a new sector, so a torn write cannot harm the one before.
+ * Reads, writes, and destroys subject key files. Each frame has its own key and is bound to its
+ * file and offset. Frames are sector-aligned, so a torn write cannot corrupt the previous frame.
  */
 #include "storage/mvcc/erasure/subject_file.h"
 
@@ -27,12 +27,11 @@
 #define SECTOR_BYTES    512
 #define HEAD_BYTES      (8 + SR_SALT_BYTES)
 #define CHUNK_BYTES_MAX (SR_KEY_BYTES + SR_SUBJECT_CHUNK_ROWS * SR_SUBJECT_ROW_BYTES)
-/* Small frames waste room. The file is written anew when it takes more than this. */
+/* Small frames waste space, so the file is rewritten when it exceeds this size. */
 #define BYTES_PER_ROW_MAX 80
 #define SLACK_BYTES       65536
 
-/* Only a start reads the file. So that no damage waits for that, it is also written anew each day.
- */
+/* The file is read only at startup, so it is rewritten daily to limit latent corruption. */
 #define AGE_NS_MAX (UINT64_C(86400) * 1000000000)
 
 static size_t frame_bytes(size_t chunk_bytes)
@@ -52,7 +51,7 @@ static int open_file(const struct sr_store *store, uint64_t number, int flags, i
                : sr_err_errno(err, errno == ENOENT ? SR_CORRUPT : SR_IO, errno, "open %s", path);
 }
 
-/* Seal or open, in place, the @frame that lies at the end of @file. */
+/* Encrypts or decrypts in place the @frame at offset file->bytes. */
 static int crypt_frame(const struct sr_store *store, const struct sr_subject_file *file,
                        uint8_t *frame, bool encrypts, struct sr_err *err)
 {
@@ -63,7 +62,7 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
     int status = sr_keyring_derive(store->options.keyring, sr_get_u32(frame + 4), NAME, frame + 8,
                                    SR_SALT_BYTES, key, err);
     if (status != SR_OK) {
-        return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "an unknown data key") : status;
+        return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "unknown data key") : status;
     }
     struct sr_aead *aead = sr_aead_new(key);
     sr_secret_wipe(key, sizeof(key));
@@ -99,7 +98,7 @@ int sr_subject_file_find(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr
     return status;
 }
 
-/* Make @frame the @size bytes at @offset. */
+/* Reads @size bytes at @offset into @frame. */
 static int read_bytes(int fd, uint64_t offset, size_t size, struct sr_buf *frame,
                       struct sr_err *err)
 {
@@ -110,7 +109,7 @@ static int read_bytes(int fd, uint64_t offset, size_t size, struct sr_buf *frame
     }
     return (size_t)got == size && sr_get_u32(frame->data) <= CHUNK_BYTES_MAX
                ? SR_OK
-               : sr_err_set(err, SR_CORRUPT, "a frame is cut");
+               : sr_err_set(err, SR_CORRUPT, "truncated frame");
 }
 
 static int read_frame(struct sr_store *store, int fd, struct sr_subject_file *read,
@@ -123,7 +122,7 @@ static int read_frame(struct sr_store *store, int fd, struct sr_subject_file *re
         status = read_bytes(fd, read->bytes, frame_bytes(size), &frame, err);
     }
     if (status == SR_OK) {
-        sr_put_u32(frame.data, size); /* whatever the second read has brought */
+        sr_put_u32(frame.data, size); /* do not trust the size from the second read */
         status = crypt_frame(store, read, frame.data, false, err);
     }
     if (status == SR_OK) {
@@ -262,7 +261,7 @@ void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_f
 
 /* ---- Destroying ---- */
 
-/* Overwriting helps only where the disk writes in place, so its failure is ignored. */
+/* Overwriting helps only on disks that write in place, so its failure is ignored. */
 static int shred(int dir_fd, const char *name, struct sr_err *err)
 {
     int fd = openat(dir_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -288,7 +287,7 @@ int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
     if (file->point.epoch == 0 || file->old_files_removed || store->options.is_read_only) {
         return SR_OK;
     }
-    /* A process that was killed may have left a commit that can be read, but is not on disk. */
+    /* A killed process may have left a commit that is visible but not durable. */
     int code = mdb_env_sync(store->lmdb.env, 1);
     if (code != 0) {
         return sr_lmdb_failed(code, "sync", err);

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The subjects' keys on disk. They have a file of their own, since LMDB keeps what was deleted in
- * its free pages. LMDB says which file counts, and how much of it: so both are always at the same
- * point of the log, and a start has every key that the entries after that point need.
+ * Persists subject keys. They have their own file, because LMDB leaves deleted data in free pages.
+ * LMDB records the current file and its valid length, so both are always at the same log position,
+ * and startup has every key that later entries need.
  *
- *   meta "subjects"   epoch u32, rows u32, number of the file u64, its bytes u64
- *   subjects.NUMBER   frames, each filled with zeros to a multiple of 512 bytes:
- *                     size u32, DEK id u32, salt 32, sealed piece (storage/erasure/subject_table.h)
+ *    meta "subjects"   epoch u32, rows u32, file number u64, file size u64
+ *    subjects.NUMBER   frames, each zero-padded to a multiple of 512 bytes: size u32,
+ *                      data key ID u32, salt 32, encrypted chunk (storage/erasure/subject_table.h)
  *
- *   a flush:  append new rows, or write the next file ──► sync ──► LMDB commits
- *             ──► overwrite and remove the last file ──► wipe erased keys in memory
+ *    a flush:  append new rows, or write the next file ──► sync ──► LMDB commits
+ *              ──► overwrite and remove the previous file ──► wipe erased keys in memory
  *
- * For the flush thread, or while the store opens.
+ * Call from the flush thread, or while the store is being opened.
  */
 #ifndef SR_STORAGE_MVCC_ERASURE_SUBJECT_FILE_H
 #define SR_STORAGE_MVCC_ERASURE_SUBJECT_FILE_H
@@ -25,19 +25,20 @@ struct sr_subject_file {
     struct sr_subjects_point point;
     uint64_t number;
     uint64_t bytes;
-    uint64_t started_ns;    /* when it was begun, or read */
+    uint64_t started_ns;    /* when the file was created or loaded */
     bool old_files_removed; /* earlier files are gone */
 };
 
-/* Any thread: what @txn says of the file. Without subjects, @ret stays unchanged. */
+/* Any thread: reads the file's metadata from @txn. Leaves @ret unchanged if there are no
+ * subjects. */
 int sr_subject_file_find(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_subject_file *ret,
                          struct sr_err *err);
-/* Fill the store's table. SR_CORRUPT: the file is missing or damaged. SR_IO. */
+/* Loads the store's subject table. SR_CORRUPT if the file is missing or corrupt; SR_IO. */
 int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
-/* Make the table durable as of @point, and say so in @txn. SR_NO_SPACE, SR_IO. */
+/* Makes the table durable as of @point and records that in @txn. SR_NO_SPACE, SR_IO. */
 int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjects_point point,
                           struct sr_subject_file *ret, struct sr_err *err);
-/* That transaction is committed. */
+/* Call after that transaction has committed. */
 void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_file *file);
 /* Destroy the files and the keys that the durable state no longer has, and set the metrics.
  * SR_NO_SPACE, SR_IO. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens sealed values through a view.
+ * Decrypts subject-encrypted values through a view.
  */
 #include "storage/mvcc/erasure/subject_value.h"
 
@@ -88,7 +88,7 @@ int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
                          struct sr_err *err)
 {
     if (!version->encrypted || revision >= view->state.revision || !may_be_erased(view, key)) {
-        return SR_OK; /* an erasure deletes what is live */
+        return SR_OK; /* an erasure deletes the live versions */
     }
     sr_work_spend_value(work, version);
     struct sr_buf value = {0};

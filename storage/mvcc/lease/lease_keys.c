@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A row's key is the lease's id and the encrypted name of the key. Its value is sealed and empty:
- * it shows that we have written the row. The links of a long key precede it.
+ * Maintains and searches the `attached` table. A row's key is the lease ID and the encrypted key
+ * name. Its value is an encrypted empty string, which authenticates the row, preceded by the links
+ * of a long key.
  */
 #include "storage/mvcc/lease/lease_keys.h"
 
@@ -16,7 +17,7 @@
 
 _Static_assert(ROW_BYTES_MAX <= 511, "LMDB's longest key");
 
-/* @links, which may be NULL, gets those of @name. */
+/* Packs the row key. If @links is not NULL, it receives the links of @name. */
 static size_t pack_row(const struct sr_lmdb *lmdb, int64_t lease, struct sr_bytes name,
                        struct sr_buf *links, uint8_t out[ROW_BYTES_MAX])
 {
@@ -50,7 +51,7 @@ int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_
     mdb_cursor_close(cursor);
     return code == 0 || code == MDB_NOTFOUND
                ? SR_OK
-               : sr_lmdb_failed(code, "forget the keys of a lease", err);
+               : sr_lmdb_failed(code, "detach all keys from a lease", err);
 }
 
 static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_bytes name,
@@ -68,7 +69,7 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_
     MDB_val value = {encrypted->size, encrypted->data};
     int code =
         sr_table_digest_put(&lmdb->digests, SR_DIGEST_ATTACHED, txn, lmdb->attached, key, value);
-    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a key of a lease", err);
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "attach a key to a lease", err);
 }
 
 static int delete_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_bytes name,
@@ -80,9 +81,10 @@ static int delete_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct 
     if (code == 0) {
         sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, key);
     }
-    /* It went already if the lease has ended. */
-    return code == 0 || code == MDB_NOTFOUND ? SR_OK
-                                             : sr_lmdb_failed(code, "forget a key of a lease", err);
+    /* The row is already gone if the lease was revoked. */
+    return code == 0 || code == MDB_NOTFOUND
+               ? SR_OK
+               : sr_lmdb_failed(code, "detach a key from a lease", err);
 }
 
 int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
@@ -110,7 +112,7 @@ int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtab
 
 /* ---- Reading ---- */
 
-/* Add @name if its newest version is under the lease. */
+/* Adds @name if its newest version is attached to the lease. */
 static int add_name(struct sr_lease_search *search, struct sr_view *view, struct sr_bytes name,
                     struct sr_err *err)
 {
@@ -141,7 +143,6 @@ static int search_memory(struct sr_lease_search *search, struct sr_view *view, s
     return status;
 }
 
-/* Look at one row. */
 static int visit_row(struct sr_lease_search *search, struct sr_view *view, const MDB_val *row,
                      const MDB_val *value, struct sr_err *err)
 {
@@ -149,7 +150,7 @@ static int visit_row(struct sr_lease_search *search, struct sr_view *view, const
     uint8_t nothing[1];
     if (row->mv_size > ROW_BYTES_MAX ||
         value->mv_size % SR_LINK_BYTES != SR_ENCRYPTED_OVERHEAD_BYTES) {
-        (void)sr_err_set(&view->err, SR_CORRUPT, "a key of a lease: bad size");
+        (void)sr_err_set(&view->err, SR_CORRUPT, "lease attachment: invalid size");
         return sr_view_failed(view, err);
     }
     struct sr_bytes links = {value->mv_data, value->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
@@ -175,7 +176,7 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
     uint8_t start[ROW_BYTES_MAX + 1];
     sr_put_u64(start, (uint64_t)search->lease);
     memcpy(start + ID_BYTES, search->last, search->last_size);
-    start[ID_BYTES + search->last_size] = 0; /* the first place after the last row */
+    start[ID_BYTES + search->last_size] = 0; /* the first position after the last row */
     MDB_val row = {ID_BYTES + search->last_size + (search->last_size > 0), start};
     MDB_val value = {0};
     MDB_cursor *cursor = NULL;

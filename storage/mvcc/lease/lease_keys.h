@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The keys of a lease. The table `attached` has a row for each key that is under a lease as of the
- * last flush, and memtables find the later ones. A row may be stale, as a memtable may have a newer
- * version of the key. So whoever reads looks at the newest version of each name.
+ * Finds the keys attached to a lease. The `attached` table has a row for each key attached as of
+ * the last flush, and the memtables index later ones. A memtable may have a newer version that
+ * makes a row stale, so readers check the newest version of each key.
  */
 #ifndef SR_STORAGE_MVCC_LEASE_LEASE_KEYS_H
 #define SR_STORAGE_MVCC_LEASE_LEASE_KEYS_H
@@ -15,20 +15,20 @@ struct sr_lease_names {
     size_t count;
 };
 
-/* A search for the keys of a lease, in slices. Each has a view of its own. Every key that is under
- * the lease from the first slice to the last is found, and none that never was. Set lease, all else
- * to zeros. */
+/* A batched search for the keys of a lease; each batch has its own view. It finds every key that is
+ * attached from the first batch to the last, and none that was never attached. Set @lease and zero
+ * the rest. */
 struct sr_lease_search {
     int64_t lease;
-    bool omits_hidden; /* may be set, too: omit the keys of hidden subjects (hidden.h) */
+    bool omits_hidden; /* optional: omit the keys of hidden subjects (hidden.h) */
     bool started;
-    uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX]; /* of the rows, encrypted */
+    uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX]; /* encrypted name of the last row read */
     size_t last_size;
     struct sr_buf name;          /* of that row, decrypted */
-    struct sr_lease_names names; /* those found */
+    struct sr_lease_names names; /* results */
 };
-/* Go on, and look at about @max more names. SR_AGAIN: call again, with another view. SR_OK: all are
- * found; then sort them with sr_lease_names_sort, as some may be there twice. Otherwise the store
+/* Examines about @max more names. SR_AGAIN: call again with a new view. SR_OK: done; pass the names
+ * to sr_lease_names_sort, since they may contain duplicates. Any other error means that the store
  * has failed. */
 int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, size_t max,
                          struct sr_err *err);
@@ -42,7 +42,7 @@ struct sr_bytes *sr_lease_names_sort(const struct sr_lease_names *names, size_t 
 
 /* Delete all rows of lease @id. */
 int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_err *err);
-/* Write and delete rows as the versions in @memtable say. */
+/* Writes and deletes rows according to the versions in @memtable. */
 int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
                       struct sr_err *err);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Leases on disk. A flush writes the changes of leases first, then which keys are under a lease:
- * when a lease ends, all its rows of before go. So a row can be stale for no longer than its lease
- * lives, wherever it came from.
+ * Persists leases. A flush writes grants and revocations first, then key attachments. Revoking a
+ * lease deletes all its existing rows, so a stale row, whatever its origin, never outlives its
+ * lease.
  */
 #include "storage/mvcc/lease/lease_table.h"
 
@@ -79,7 +79,7 @@ int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr
                              .number = number,
                              .revision = (int64_t)sr_get_u64(in + 16)};
     if (ret->id == 0 || ret->ttl < 1 || ret->ttl > SR_LEASE_TTL_MAX || ret->revision < 1) {
-        return sr_err_set(err, SR_CORRUPT, "lease %llu is impossible", (unsigned long long)number);
+        return sr_err_set(err, SR_CORRUPT, "lease %llu is invalid", (unsigned long long)number);
     }
     return SR_OK;
 }
@@ -90,7 +90,7 @@ static int decrypt_row(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_v
     uint8_t packed[SR_LEASE_BYTES];
     if (key->mv_size != NUMBER_BYTES ||
         encrypted->mv_size != sizeof(packed) + SR_ENCRYPTED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "lease: bad size");
+        return sr_err_set(err, SR_CORRUPT, "lease: invalid size");
     }
     int status = sr_value_decrypt(
         decryptor, txn, SR_DOMAIN_LEASE, (struct sr_bytes){key->mv_data, key->mv_size},
@@ -150,7 +150,7 @@ int sr_leases_read_since(struct sr_decryptor *decryptor, MDB_txn *txn, int64_t s
     return code == 0 || code == MDB_NOTFOUND ? status : sr_lmdb_failed(code, "read leases", err);
 }
 
-/* Take the leases in @found into memory. */
+/* Inserts the leases in @found into the in-memory table. */
 static int insert_all(struct sr_store *store, const struct sr_buf *found, struct sr_err *err)
 {
     for (size_t at = 0; at < found->size; at += sizeof(struct sr_lease)) {
@@ -158,7 +158,8 @@ static int insert_all(struct sr_store *store, const struct sr_buf *found, struct
         struct sr_lease other;
         memcpy(&lease, found->data + at, sizeof(lease));
         if (lease.number > store->apply.leases_granted || sr_lease_find(store, lease.id, &other)) {
-            return sr_err_set(err, SR_CORRUPT, "lease %llu has no place",
+            return sr_err_set(err, SR_CORRUPT,
+                              "lease %llu has a duplicate ID or an out-of-range number",
                               (unsigned long long)lease.number);
         }
         sr_leases_put(store->leases, &lease);
@@ -188,7 +189,7 @@ int sr_leases_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 
 /* ---- Writing ---- */
 
-/* The first lease needs its tables. Until the transaction has committed, only it may use them. */
+/* Creates the tables for the first lease. Only @txn may use them until it commits. */
 static int create_tables(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
     if (atomic_load(&store->lmdb.has_leases)) {
@@ -209,7 +210,7 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
         sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_LEASE, key);
         int code = mdb_del(txn, store->lmdb.lease, &key, NULL);
         return code == 0 ? sr_attached_clear(&store->lmdb, txn, change->lease.id, err)
-                         : sr_lmdb_failed(code, "end a lease", err);
+                         : sr_lmdb_failed(code, "delete a lease", err);
     }
     sr_lease_pack(&change->lease, packed);
     sr_buf_clear(encrypted);
@@ -237,7 +238,7 @@ int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtab
                     struct sr_err *err)
 {
     if (memtable->state.leases_granted == 0) {
-        return SR_OK; /* and so no key can be under one */
+        return SR_OK; /* so no key can be attached */
     }
     struct sr_buf encrypted = {0};
     int status = create_tables(store, txn, err);

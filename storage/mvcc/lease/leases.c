@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * All leases are in one array, without gaps. A hash table finds them by id. A heap has the times at
- * which to look at them, with the soonest first.
+ * Keeps leases in a dense array, with a hash table by ID and a min-heap of expiry timers.
  *
- * A renewal changes only the lease, not the heap. So the heap may name a lease too early, and then
- * it goes back into the heap with its later time. The heap may also name a lease that is gone. It
- * is made anew when it is mostly such.
+ * A renewal updates only the lease, not the heap, so a timer may fire early and is then
+ * rescheduled. Timers of revoked leases also stay in the heap, which is rebuilt when they are the
+ * majority.
  */
 #include "storage/mvcc/lease/leases.h"
 
@@ -25,7 +24,7 @@ struct entry {
 };
 
 struct timer {
-    uint64_t at_ms; /* 0: at once, since the lease is new */
+    uint64_t at_ms; /* 0: immediately, for a new lease */
     uint64_t number;
     int64_t id;
 };
@@ -35,13 +34,13 @@ struct sr_leases {
     uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
     struct entry *entry;
     size_t count;
-    size_t capacity; /* room in held, a power of two; the table has twice as many slots */
-    uint32_t *table; /* place + 1; 0 is empty */
+    size_t capacity; /* of @entry, a power of two; the table has twice as many slots */
+    uint32_t *table; /* array index + 1; 0 is empty */
     struct timer *heap;
     size_t timer_count;
     size_t timer_capacity;
     uint64_t granted; /* the highest number so far */
-    uint64_t from_ms; /* no lease ends before this time and its TTL */
+    uint64_t from_ms; /* no lease expires before this time plus its TTL */
 };
 
 /* ---- The table ---- */
@@ -75,7 +74,7 @@ static struct entry *find(const struct sr_leases *leases, int64_t id)
     return index == 0 ? NULL : &leases->entry[index - 1];
 }
 
-/* Empty @slot, and move up the entries that were stored further on because of it. */
+/* Empties @slot and shifts back the entries that it displaced. */
 static void empty_slot(struct sr_leases *leases, size_t slot)
 {
     size_t mask = slot_mask(leases);
@@ -149,7 +148,7 @@ static void make_heap(struct sr_leases *leases)
 static void add_timer(struct sr_leases *leases, const struct entry *entry)
 {
     if (leases->timer_count == leases->timer_capacity && leases->timer_count > 2 * leases->count) {
-        make_heap(leases); /* has this lease already */
+        make_heap(leases); /* includes this lease */
         return;
     }
     if (leases->timer_count == leases->timer_capacity) {
@@ -161,7 +160,7 @@ static void add_timer(struct sr_leases *leases, const struct entry *entry)
     sift_up(leases, leases->timer_count - 1, timer_of(entry));
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 struct sr_leases *sr_leases_new(const uint8_t hash_key[16], uint64_t granted)
 {
@@ -302,7 +301,7 @@ uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms)
     return remaining_ms;
 }
 
-/* Look at the first lease of the heap, whose time has come. Returns whether it has run out. */
+/* Handles the timer at the top of the heap, which is due. Returns whether its lease has expired. */
 static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t retry_ms,
                            struct sr_lease *ret)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Encrypting and decrypting the values in LMDB. Each process encrypts under new epochs only. So no
- * nonce repeats even if the file was rolled back, copied or restored: the next process that writes
- * to it draws a new salt.
+ * Encrypts and decrypts LMDB values. Each process encrypts only under new epochs with fresh random
+ * salts, so no nonce repeats even if the file was rolled back, copied, or restored.
  */
 #include <stdio.h>
 #include <string.h>
@@ -25,8 +24,7 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_
     status = sr_keyring_derive(lmdb->keyring, data_key_id, label, salt, SR_SALT_BYTES, key, err);
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_KEY,
-                          "epoch %u was sealed under data key %u, which the keyring "
-                          "does not have",
+                          "epoch %u was encrypted with data key %u, which is not in the keyring",
                           (unsigned)epoch, (unsigned)data_key_id);
     }
     if (status != SR_OK) {
@@ -60,10 +58,10 @@ static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_ep
         return sr_lmdb_failed(status, "read epochs", err);
     }
     if (key.mv_size != EPOCH_KEY_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "epochs: a key of %zu bytes", key.mv_size);
+        return sr_err_set(err, SR_CORRUPT, "epochs: invalid key size %zu", key.mv_size);
     }
     if (sr_get_u32(key.mv_data) == UINT32_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "epochs: no number is left");
+        return sr_err_set(err, SR_CORRUPT, "epochs: numbers exhausted");
     }
     *ret_epoch = sr_get_u32(key.mv_data) + 1;
     return SR_OK;
@@ -88,8 +86,8 @@ static int session_begin(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
     return SR_OK;
 }
 
-/* Store the salt in the transaction of the first sealed value. Each transaction repeats this until
- * one has committed. */
+/* Stores the salt in the transaction of the first encrypted value. Each transaction repeats this
+ * until one commits. */
 static int session_store(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_session *session = &lmdb->session;
@@ -170,7 +168,7 @@ void sr_decryptor_close(struct sr_decryptor *decryptor)
     memset(decryptor, 0, sizeof(*decryptor));
 }
 
-/* The sealer of @epoch: from a slot, or derived from its salt. */
+/* Gets the AEAD context of @epoch from the cache, or derives it from the epoch's salt. */
 static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t epoch,
                           struct sr_aead **ret, struct sr_err *err)
 {
@@ -189,13 +187,14 @@ static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t
     sr_put_u32(key_bytes, epoch);
     status = mdb_get(txn, lmdb->epoch, &key, &value);
     if (status == MDB_NOTFOUND) {
-        return sr_err_set(err, SR_CORRUPT, "epoch %u is not known", (unsigned)epoch);
+        return sr_err_set(err, SR_CORRUPT, "unknown epoch %u", (unsigned)epoch);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "read epoch", err);
     }
     if (value.mv_size != EPOCH_VALUE_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "epoch %u: %zu bytes", (unsigned)epoch, value.mv_size);
+        return sr_err_set(err, SR_CORRUPT, "epoch %u: invalid size %zu", (unsigned)epoch,
+                          value.mv_size);
     }
     const uint8_t *bytes = value.mv_data;
     status = derive(lmdb, epoch, sr_get_u32(bytes + SR_SALT_BYTES), bytes, &aead, err);
@@ -216,7 +215,8 @@ int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t doma
     struct sr_aead *aead = NULL;
 
     if (encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "a box of %zu bytes", encrypted.size);
+        return sr_err_set(err, SR_CORRUPT, "encrypted value is too short (%zu bytes)",
+                          encrypted.size);
     }
     uint32_t epoch = sr_get_u32(encrypted.data);
     uint64_t counter = sr_get_u64(encrypted.data + 4);

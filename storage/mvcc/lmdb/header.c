@@ -11,7 +11,7 @@
 
 static int invalid_header(int64_t revision, struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible header", (long long)revision);
+    return sr_err_set(err, SR_CORRUPT, "revision %lld: invalid header", (long long)revision);
 }
 
 void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version)
@@ -48,8 +48,8 @@ int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
     return SR_OK;
 }
 
-/* What index and record have in common. Returns its end. One bit marks both a tombstone, whose
- * version is 0, and a sealed value, whose version is not. */
+/* Packs the fields common to index and record, and returns the end of the output. One bit flags
+ * both a tombstone (version 0) and an encrypted value (any other version). */
 static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
 {
     out = sr_put_varint(out, (uint64_t)(version->mod_revision - version->create_revision));

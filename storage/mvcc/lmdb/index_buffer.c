@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Filling the index buffer and writing it to the index. Each flush writes only a slice, so that no
- * transaction takes much longer than the others.
+ * Fills the index buffer and writes it to the index. Each flush writes only one batch, so that
+ * transactions take similar time.
  */
 #include "storage/mvcc/lmdb/index_buffer.h"
 
@@ -19,8 +19,9 @@ static size_t entries_of(const struct sr_memtable *memtable)
     return atomic_load_explicit(&memtable->entries, memory_order_relaxed);
 }
 
-/* What an entry counts toward SR_INDEX_BUFFER_VALUE_BYTES_MAX. The bound on entries does not limit
- * the memory of long keys, nor the pages that their links change: so they count several times. */
+/* Returns what an entry counts toward SR_INDEX_BUFFER_VALUE_BYTES_MAX. Long keys count several
+ * times, because the entry limit bounds neither their memory nor the pages that their links
+ * dirty. */
 static size_t cost_of(size_t key_size, const struct sr_version *version)
 {
     return version->value_size + (key_size > SR_SHORT_NAME_BYTES_MAX ? 4 * key_size : 0);
@@ -75,7 +76,7 @@ void sr_index_buffer_close(struct sr_index_buffer *index_buffer)
     *index_buffer = (struct sr_index_buffer){0};
 }
 
-/* ---- Gather ---- */
+/* ---- Buffering ---- */
 
 static bool at_limit(const struct sr_store *store)
 {
@@ -152,8 +153,8 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
 }
 
-/* How many entries of @flushing go with @memtable, so that it is gone before `filling` is half
- * full, by either of its bounds. */
+/* Returns how many entries of @flushing to write with @memtable, so that it is drained before
+ * `filling` reaches half of either limit. */
 static size_t proportional_batch(const struct sr_memtable *flushing,
                                  const struct sr_memtable *memtable)
 {
@@ -163,10 +164,10 @@ static size_t proportional_batch(const struct sr_memtable *flushing,
     return 2 * (entries_of(memtable) > by_bytes ? entries_of(memtable) : by_bytes);
 }
 
-/* How many entries to write in one slice, so that it changes about BATCH_LEAVES leaf pages. Each
- * entry is assumed to change a page of its own until there are more entries than pages. A slice is
- * never more than a quarter of the buffer's bound. Beside new versions it only keeps pace: a few
- * puts do not wait for all that many left behind. */
+/* Returns a batch size that dirties about BATCH_LEAVES leaf pages, assuming one page per entry
+ * until there are more entries than pages. A batch never exceeds a quarter of the buffer's limit.
+ * When written with a memtable, it is proportional to that memtable, so that a few puts do not wait
+ * for a large backlog. */
 static size_t batch_entries(const struct sr_store *store, const struct sr_memtable *flushing,
                             const struct sr_memtable *memtable)
 {

@@ -39,7 +39,7 @@ static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, st
     return status;
 }
 
-/* Add the versions that only the log has yet. The digest of the log has vouched for its keys. */
+/* Adds the versions that are not indexed yet. The log's digest has already verified their keys. */
 static int add_unindexed(struct index *index, struct sr_err *err)
 {
     uint8_t from[SR_LOG_KEY_BYTES];
@@ -111,8 +111,7 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
     if (lmdb->fully_checked) {
         return verify_index(lmdb, txn, path, indexed, err);
     }
-    /* One revision early, so that the separators on the way meet the keys on both of their sides.
-     */
+    /* Start one revision early, so that separator keys are checked against both of their sides. */
     sr_log_key_pack(from, indexed, 0, 0);
     return sr_pages_check_tail(path, "log", (struct sr_bytes){from, sizeof(from)}, err);
 }

@@ -10,9 +10,9 @@
 
 #include "storage/mvcc/lmdb/lmdb.h"
 
-/* Check the database in @dir, whose index is complete up to revision @indexed, against
+/* Checks the database in @dir, whose index is complete up to revision @indexed, against
  * lmdb->digests through the read transaction @txn. Leases and request IDs are always checked. The
- * index and the log are checked if lmdb->checked_whole; otherwise only the pages of the log after
+ * index and the log are checked if lmdb->fully_checked; otherwise only the log pages after
  * @indexed, from which the rest of the index is rebuilt. SR_CORRUPT, SR_KEY, SR_IO. */
 int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
                      struct sr_err *err);

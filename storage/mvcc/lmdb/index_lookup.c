@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A lookup lets LMDB search, then checks the entry found and the one before it: both must be
- * authentic, and the name looked for must belong between them.
+ * Lets LMDB search, then verifies the entry found and its predecessor: both must be authentic, and
+ * the requested name must sort between them.
  */
 #include "storage/mvcc/lmdb/index_lookup.h"
 
@@ -9,7 +9,7 @@
 
 static int out_of_order(struct sr_view *view)
 {
-    return sr_err_set(&view->err, SR_CORRUPT, "index: names are not where they belong");
+    return sr_err_set(&view->err, SR_CORRUPT, "index: names are out of order");
 }
 
 static int compare_keys(const struct sr_view *view, const MDB_val *a, const MDB_val *b)
@@ -34,7 +34,7 @@ static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *
                        struct sr_version *ret_version)
 {
     if (!sr_index_page_is_intact(view, key)) {
-        return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
+        return sr_err_set(&view->err, SR_CORRUPT, "index: corrupt page");
     }
     return sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, ret_version,
                                 &view->err);

@@ -16,7 +16,7 @@ static MDB_val row_of(struct sr_idx_key *row, struct sr_bytes links, size_t end)
 
 static int lookup_failed(int code, struct sr_err *err)
 {
-    return code == MDB_NOTFOUND ? sr_err_set(err, SR_CORRUPT, "index: a long key lacks a link")
+    return code == MDB_NOTFOUND ? sr_err_set(err, SR_CORRUPT, "index: missing link for a long key")
                                 : sr_lmdb_failed(code, "read index", err);
 }
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening the environment, in the order in which trust is built:
+ * Opens the LMDB environment, establishing trust in this order:
  *
- *   1. "format" is in the clear. It says whose file this is, and which data key encrypts the names.
- *   2. "check" is sealed. It proves that the keyring has the right key and "format" is unchanged.
- *   3. Only then is the index opened, as its order depends on the key.
+ *    1. "format" is unencrypted. It names the file's owner and the data key that encrypts key
+ * names.
+ *    2. "check" is encrypted. It proves that the keyring is correct and "format" is unchanged.
+ *    3. Only then is the index opened, because its order depends on the key.
  */
 #include "storage/mvcc/lmdb/lmdb.h"
 
@@ -43,8 +44,8 @@ void sr_lmdb_enter(const struct sr_lmdb *lmdb)
     thread_codec = lmdb->codec;
 }
 
-/* A binary search in a page would wait for memory at each step. LMDB tells nobody that it enters a
- * page, but the comparator sees it. */
+/* Prefetches a page, so that a binary search does not stall on memory at each step. LMDB has no
+ * hook for entering a page, so the comparator detects it. */
 static void prefetch_page(const uint8_t *inside)
 {
     static _Thread_local uintptr_t last;
@@ -62,7 +63,7 @@ static int idx_compare(const MDB_val *a, const MDB_val *b)
     return sr_name_compare(thread_codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
 }
 
-/* The order is LMDB's own, that of bytes. */
+/* Compares bytewise, like LMDB's default. */
 static int log_compare(const MDB_val *a, const MDB_val *b)
 {
     prefetch_page(b->mv_data);
@@ -93,8 +94,7 @@ int sr_lmdb_failed(int code, const char *what, struct sr_err *err)
     case MDB_READERS_FULL:
         return sr_err_set(err, SR_LIMIT, "%s: %s", what, mdb_strerror(code));
     default:
-        /* LMDB's own codes are negative. The ones that remain here mean that it was used
-         * wrongly. */
+        /* LMDB's own codes are negative. The remaining ones indicate API misuse. */
         return code < 0 ? sr_err_set(err, SR_INTERNAL, "%s: %s", what, mdb_strerror(code))
                         : sr_err_errno(err, SR_IO, code, "%s", what);
     }
@@ -133,10 +133,10 @@ int sr_lmdb_open_leases(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, stru
     if (status == 0) {
         status = mdb_dbi_open(txn, "attached", flags, &lmdb->attached);
     }
-    return status == 0 ? SR_OK : sr_lmdb_failed(status, "open tables of leases", err);
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "open lease tables", err);
 }
 
-/* The codec must exist, as LMDB compares names from now on. */
+/* The name cipher must exist, because LMDB compares names from here on. */
 static int open_idx(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
 {
     int status = mdb_dbi_open(txn, "idx", flags, &lmdb->idx);
@@ -148,8 +148,8 @@ static int open_idx(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct s
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "open index", err);
 }
 
-/* The tables of a file, which is new if @empty. The one of the keys comes last: its order depends
- * on the name key, so that has to be right. */
+/* Opens the tables, or creates them if @empty. The index is opened last, because its order depends
+ * on the name key, which must be verified first. */
 static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
                         bool empty, struct sr_err *err)
 {
@@ -175,12 +175,13 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
         status = sr_name_cipher_new(options->keyring, data_key_id, &lmdb->codec, err);
     }
     if (status == SR_NOT_FOUND) {
-        status = sr_err_set(err, SR_KEY, "the keyring does not have the data key of the names");
+        status =
+            sr_err_set(err, SR_KEY, "the data key that encrypts key names is not in the keyring");
     }
     return status == SR_OK ? open_idx(lmdb, txn, flags, err) : status;
 }
 
-/* LMDB syncs its file but not the directory that names it. */
+/* LMDB syncs its file but not the containing directory. */
 static int sync_dir(const char *dir, struct sr_err *err)
 {
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -196,9 +197,9 @@ static int sync_dir(const char *dir, struct sr_err *err)
     return status;
 }
 
-/* Every reader writes to LMDB's lock file, which is mapped. On a disk that does not respond, each
- * new reader would block. So the lock file is replaced by a file in memory. No other process needs
- * it, since only one process at a time uses a data directory, and that is enforced elsewhere. */
+/* Opens the environment with an in-memory lock file. Every reader writes to the mapped lock file,
+ * so on an unresponsive disk each new reader would block. No other process needs the file:
+ * exclusive use of the data directory is enforced elsewhere. */
 static int open_locked(const struct sr_store_options *options, struct sr_lmdb *lmdb)
 {
     char lock[PATH_MAX];
@@ -248,7 +249,7 @@ static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb
     }
     /* Our longest key must fit. Every build of LMDB allows 511 bytes, except custom ones. */
     if (mdb_env_get_maxkeysize(lmdb->env) < SR_ENCRYPTED_NAME_BYTES_MAX + 8) {
-        return sr_err_set(err, SR_INTERNAL, "this LMDB takes keys of %d bytes only",
+        return sr_err_set(err, SR_INTERNAL, "this LMDB build limits keys to %d bytes",
                           mdb_env_get_maxkeysize(lmdb->env));
     }
     return SR_OK;
@@ -265,7 +266,7 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
     }
     lmdb->page_bytes = stat.ms_psize;
     *ret = stat.ms_entries == 0;
-    return *ret && must_exist ? sr_err_set(err, SR_CORRUPT, "the database has lost its content")
+    return *ret && must_exist ? sr_err_set(err, SR_CORRUPT, "the database is unexpectedly empty")
                               : SR_OK;
 }
 

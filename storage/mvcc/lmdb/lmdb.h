@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The LMDB environment of a store: its tables, its key order, and the encryption of its values.
+ * Defines the LMDB environment of a store: its tables, key order, and value encryption.
  *
- *   table    key                       value
- *   meta     name                      "format": in the clear; "check" and the others: sealed
- *   epoch    number u32                salt 32, DEK id u32
- *   idx      encrypted name,           sealed header; ordered by name, newest first
- *            ~revision u64             also the links of long keys (links.h)
- *   log      revision u64, sub u32,    encrypted name, sealed header and value, cut into pieces of
- *            piece u16                 SR_RECORD_CHUNK_BYTES; new events are only appended
- *   request  see request_ids.h
- *   audit    see audit_table.h
- *   lease, attached  see leases.h
+ *    table    key                       value
+ *    meta     name                      "format": unencrypted; "check" and the others: encrypted
+ *    epoch    number u32                salt 32, data key ID u32
+ *    idx      encrypted name,           encrypted header; ordered by name, newest first
+ *             ~revision u64             also the links of long keys (links.h)
+ *    log      revision u64, sub u32,    encrypted name, header, and value, split into chunks of
+ *             chunk u16                 SR_RECORD_CHUNK_BYTES; new events are only appended
+ *    request  see request_ids.h
+ *    audit    see audit_table.h
+ *    lease, attached  see leases.h
  *
- * A sealed value is: epoch u32, counter u64, ciphertext, tag. Its key is derived from the DEK and
- * the salt of its epoch. The salt is committed together with the first value sealed under it.
+ * An encrypted value is: epoch u32, counter u64, ciphertext, tag. Its key is derived from the data
+ * key and the epoch's salt. The salt is committed together with the first value that uses it.
  *
- * LMDB gives its comparators no context, and one process may have several stores. So before a
- * thread calls LMDB, it must say for which environment: sr_lmdb_enter.
+ * LMDB passes no context to comparators, and one process may have several stores, so a thread must
+ * select the environment with sr_lmdb_enter before it calls LMDB.
  */
 #ifndef SR_STORAGE_MVCC_LMDB_LMDB_H
 #define SR_STORAGE_MVCC_LMDB_LMDB_H
@@ -37,21 +37,21 @@
 #define SR_ENCRYPTED_PREFIX_BYTES   12
 #define SR_ENCRYPTED_OVERHEAD_BYTES (SR_ENCRYPTED_PREFIX_BYTES + SR_AEAD_TAG_BYTES)
 
-/* The epoch under which this process seals. Only for the flush thread. */
+/* The epoch under which this process encrypts. Flush thread only. */
 struct sr_session {
-    struct sr_aead *aead; /* NULL: the next sealed value opens an epoch */
+    struct sr_aead *aead; /* NULL: the next encryption starts an epoch */
     uint32_t epoch;
     uint32_t data_key_id;
     uint8_t salt[SR_SALT_BYTES];
     const MDB_txn *stored_in; /* the salt is in this transaction */
     bool is_randomized;       /* the nonces have new random bits for this transaction */
-    bool committed;           /* the salt is in a committed one */
+    bool committed;           /* the salt has been committed */
 };
 
 struct sr_lmdb {
     MDB_env *env;
     size_t page_bytes;
-    bool fully_checked; /* the open has read every page */
+    bool fully_checked; /* every page was checked at open */
     MDB_dbi meta;
     MDB_dbi epoch;
     MDB_dbi idx;
@@ -60,26 +60,26 @@ struct sr_lmdb {
     MDB_dbi lease; /* this and the next only if has_leases */
     MDB_dbi attached;
     MDB_dbi audit;          /* only if has_audit */
-    atomic_bool has_audit;  /* its table is there, committed */
-    atomic_bool has_leases; /* their tables are there, committed */
+    atomic_bool has_audit;  /* its table is committed */
+    atomic_bool has_leases; /* their tables are committed */
     const struct sr_keyring *keyring;
     struct sr_name_cipher *codec;
     struct sr_session session;
     struct sr_table_digests digests; /* flush thread: including its open transaction */
     uint32_t names_data_key_id;
-    struct sr_counter encrypted; /* values, since the open */
+    struct sr_counter encrypted; /* values encrypted since open */
 };
 
 /* Open or create the environment, with the checks of sr_store_open. A new one starts with @initial
  * as the value "state" of `meta`. */
 int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial,
                  struct sr_lmdb *ret, struct sr_err *err);
-void sr_lmdb_close(struct sr_lmdb *lmdb); /* a zeroed one is fine */
+void sr_lmdb_close(struct sr_lmdb *lmdb); /* accepts a zeroed struct */
 
-/* Open the tables of leases; @flags is MDB_CREATE or 0. */
+/* Opens the lease tables; @flags is MDB_CREATE or 0. */
 int sr_lmdb_open_leases(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err);
 
-/* This thread's calls to LMDB are for @lmdb from now on. */
+/* Selects @lmdb for this thread's subsequent LMDB calls. */
 void sr_lmdb_enter(const struct sr_lmdb *lmdb);
 
 /* @bytes as an MDB_val. Only for data that LMDB does not write to. */
@@ -94,16 +94,16 @@ static inline MDB_val sr_lmdb_val(struct sr_bytes bytes)
 /* Translate an LMDB return code to a status. @err gets @what and LMDB's text. */
 int sr_lmdb_failed(int code, const char *what, struct sr_err *err);
 
-/* ---- Sealing: flush thread, inside a write transaction ---- */
+/* ---- Encryption: flush thread, inside a write transaction ---- */
 
-/* Seal @plain and append the result to @out. If needed, this starts an epoch and stores its salt
+/* Encrypts @plain and appends the result to @out. If needed, starts an epoch and stores its salt
  * through @txn. */
 int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
                      struct sr_bytes plain, struct sr_buf *out, struct sr_err *err);
-/* Call this when a transaction with sealed values has ended. */
+/* Call after a transaction with encrypted values has committed or aborted. */
 void sr_value_txn_end(struct sr_lmdb *lmdb, bool committed);
 
-/* Write value @name of `meta` as it is, and seal @plain into it. */
+/* Write value @name of `meta`, either unchanged or encrypted. */
 int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes value,
                 struct sr_err *err);
 int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
@@ -113,7 +113,7 @@ int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
 int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,
                       struct sr_err *err);
 
-/* ---- Opening: one decryptor a thread or view ---- */
+/* ---- Decryption: one decryptor per thread or view ---- */
 
 #define SR_DECRYPTOR_SLOTS 16
 
@@ -123,18 +123,18 @@ struct sr_decryptor {
         struct sr_aead *aead; /* NULL: empty */
         uint32_t epoch;
     } slots[SR_DECRYPTOR_SLOTS];
-    struct sr_read_ahead log_ahead; /* follows the records that it opens */
+    struct sr_read_ahead log_ahead; /* tracks the records that it decrypts */
 };
 
 void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmdb);
 void sr_decryptor_close(struct sr_decryptor *decryptor);
 
-/* Decrypt @encrypted to @out, which takes sealed.size less SR_ENCRYPTED_OVERHEAD_BYTES. SR_CORRUPT
- * when it is no sealed value or is not authentic. */
+/* Decrypts @encrypted into @out, which needs encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES.
+ * SR_CORRUPT if the value is malformed or fails authentication. */
 int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
                      struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
                      struct sr_err *err);
-/* Value @name of `meta` as it is. SR_CORRUPT when there is none. */
+/* Gets the raw value @name of `meta`. SR_CORRUPT if it is missing. */
 int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_val *ret,
                 struct sr_err *err);
 /* The size of value @name of `meta`, decrypted. SR_NOT_FOUND, without @err, when there is none. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes and checks the two values. What "format" says is not trusted before "check" has proved it.
+ * Writes and checks the "format" and "check" values. "format" is not trusted until "check" has
+ * authenticated it.
  */
 #include "storage/mvcc/lmdb/lmdb_format.h"
 
@@ -52,7 +53,7 @@ int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
     memcpy(format, magic, sizeof(magic));
     sr_put_u32(format + 4, SR_STORE_FORMAT);
     sr_put_u32(format + 8, 0); /* compatible features: unknown ones may be ignored */
-    sr_put_u32(format + FORMAT_FEATURES_AT, 0); /* incompatible: unknown ones are refused */
+    sr_put_u32(format + FORMAT_FEATURES_AT, 0); /* incompatible: unknown ones are rejected */
     sr_put_u64(format + 16, options->cluster_id);
     sr_put_u64(format + 24, options->member_id);
     sr_put_u32(format + FORMAT_DATA_KEY_AT, *ret_data_key_id);
@@ -79,7 +80,7 @@ int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, str
     return put_format(lmdb, txn, format, err);
 }
 
-/* Whose file is this, and can we read it? */
+/* Checks the file's format, feature flags, cluster ID, and member ID. */
 static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
                         uint8_t ret_format[FORMAT_BYTES], struct sr_err *err)
 {
@@ -93,13 +94,13 @@ static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
         return status;
     }
     if (value.mv_size < 8 || memcmp(value.mv_data, magic, sizeof(magic)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "meta: not a database of Strongroom");
+        return sr_err_set(err, SR_CORRUPT, "meta: not a Strongroom database");
     }
     reader = sr_reader_of(value.mv_data, value.mv_size);
     (void)sr_read_u32(&reader);
     number = sr_read_u32(&reader);
     if (number != SR_STORE_FORMAT) {
-        return sr_err_set(err, SR_FORMAT, "database has format %u, this version knows %u",
+        return sr_err_set(err, SR_FORMAT, "database has format %u, but this version supports %u",
                           (unsigned)number, (unsigned)SR_STORE_FORMAT);
     }
     if (value.mv_size != FORMAT_BYTES) {
@@ -109,7 +110,7 @@ static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     incompatible = sr_read_u32(&reader) & ~FEATURES_KNOWN;
     if (incompatible != 0) {
         return sr_err_set(err, SR_FORMAT,
-                          "database uses features %#x that this version does not know",
+                          "database uses features %#x that this version does not support",
                           (unsigned)incompatible);
     }
     if (sr_read_u64(&reader) != options->cluster_id) {
@@ -145,8 +146,7 @@ static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FO
     sr_decryptor_close(&decryptor);
     if (status == SR_CORRUPT) {
         return sr_err_set(err, SR_KEY,
-                          "the keyring does not fit the database, or the "
-                          "database was altered");
+                          "the keyring does not match the database, or the database was altered");
     }
     return status;
 }

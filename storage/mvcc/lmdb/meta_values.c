@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The values of the table `meta`, by their names. All are sealed but "format", which says what the
- * others are sealed with.
+ * Reads and writes the named values of the `meta` table. All are encrypted except "format", which
+ * is needed to decrypt the others.
  */
 #include "storage/mvcc/lmdb/lmdb.h"
 
@@ -12,7 +12,7 @@ int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_
     int status = mdb_get(txn, lmdb->meta, &key, ret);
 
     if (status == MDB_NOTFOUND) {
-        return sr_err_set(err, SR_CORRUPT, "meta: no %s", name);
+        return sr_err_set(err, SR_CORRUPT, "meta: %s is missing", name);
     }
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "read meta", err);
 }

@@ -22,7 +22,7 @@ int sr_page_compare_bytes(void *arg, struct sr_bytes a, struct sr_bytes b)
 
 struct tables {
     struct sr_page_file *file;
-    const char *unordered;    /* check all: but for the order of this one */
+    const char *unordered;    /* check all tables, except for the order of this one */
     const char *wanted;       /* or find this one */
     struct sr_page_tree tree; /* found */
     bool found;
@@ -39,14 +39,14 @@ static int stop_immediately(void *arg, struct sr_bytes key, struct sr_bytes valu
     return SR_AGAIN;
 }
 
-/* The other tables have bounds, and a start loads them anyway. `attached` grows too, but its
+/* The other tables are bounded, and startup loads them anyway. `attached` grows too, but its
  * readers would not notice a hidden row. */
 static bool grows_with_data(const char *name)
 {
     return strcmp(name, "idx") == 0 || strcmp(name, "log") == 0;
 }
 
-/* Whether no sealed value can be read without this table. */
+/* Whether this table is needed to decrypt any value. */
 static bool is_basic(const char *name)
 {
     return strcmp(name, "meta") == 0 || strcmp(name, "epoch") == 0;
@@ -118,7 +118,7 @@ static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, str
 
     if (key.size != 8 || sr_page_u64(key.data) == 0 || sr_page_u64(key.data) > file->transaction ||
         value.size < 8 || value.size % 8 != 0 || count > value.size / 8 - 1) {
-        return sr_err_set(err, SR_CORRUPT, "a damaged entry");
+        return sr_err_set(err, SR_CORRUPT, "corrupt free list entry");
     }
     for (uint64_t i = 1; i <= count; i++) {
         uint64_t page = sr_page_u64(value.data + 8 * i);
@@ -134,8 +134,8 @@ static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, str
     return SR_OK;
 }
 
-/* Marks the free pages, and those of the list itself. So a page that is free and in a tree shows as
- * used twice, whichever is walked first. */
+/* Marks the free pages and those of the list itself, so that a page that is both free and in a tree
+ * is reported as used twice, whichever is walked first. */
 static int check_free(struct sr_page_file *file, struct sr_err *err)
 {
     struct sr_pages_visitor visitor = {
@@ -147,7 +147,7 @@ static int check_free(struct sr_page_file *file, struct sr_err *err)
     return sr_page_tree_walk(file, &file->free, &visitor, "of free pages", err);
 }
 
-/* ---- From outside ---- */
+/* ---- Entry points ---- */
 
 int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_page_tree *ret,
                       struct sr_err *err)
@@ -189,7 +189,7 @@ int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes
         if (status == SR_OK) {
             status = check_free(&file, err);
         }
-        /* The file seems to be cut off. The whole check tells for sure. */
+        /* The file appears truncated. A full check confirms it. */
         *ret_fully_checked = !sr_page_file_end_is_marked(&file);
     }
     sr_page_file_close(&file);
@@ -221,7 +221,7 @@ int sr_pages_check_table(const char *path, const char *name, const struct sr_pag
     }
     status = walk_tables(&tables, err);
     if (status == SR_OK && !tables.found) {
-        status = sr_err_set(err, SR_CORRUPT, "there is no table %s", name);
+        status = sr_err_set(err, SR_CORRUPT, "table %s is missing", name);
     }
     if (status == SR_OK) {
         status = check_free(&file, err);

@@ -2,19 +2,19 @@
  *
  * Checks the pages of LMDB's file before LMDB uses them.
  *
- * LMDB has no checksums: it trusts every page number, offset and size that it reads. Values are
- * encrypted and authenticated when they are read. But a flipped bit in the structure of a page can
- * hide a key, show an old page, or crash the process. So the file is checked without LMDB, when it
- * is opened or by the scrub (scrub.h):
+ * LMDB has no checksums: it trusts every page number, offset, and size that it reads. Values are
+ * authenticated when read, but a flipped bit in a page's structure can hide a key, expose an old
+ * page, or crash the process. The file is therefore checked without LMDB, at open or by the scrub
+ * (scrub.h):
  *
- *   metas     both meta pages are valid, and one follows the other
- *   trees     each page has the expected kind, lies within the file, is used once and is not free.
- *             Its nodes fill it without gaps. Keys are in order and fit the separators above them.
- *             The numbers of pages and entries are as stored.
- *   free      the list of free pages is in order; it names pages of the file, each once
+ *    metas     both meta pages are valid, and from consecutive transactions
+ *    trees     each page has the expected type, is within the file, is used once, and is not free.
+ *              Its nodes fill it without gaps. Keys are in order and match the separators above.
+ *              The page and entry counts match the stored ones.
+ *    free      the free list is in order, and names only pages of the file, each once
  *
- * The format is that of LMDB 0.9 with 64-bit words, little-endian, as on this machine. One thread;
- * nobody may write to the file meanwhile.
+ * The format is that of LMDB 0.9 with 64-bit little-endian words, as on this machine.
+ * Single-threaded; the file must not be written to during a check.
  */
 #ifndef SR_STORAGE_MVCC_LMDB_PAGES_H
 #define SR_STORAGE_MVCC_LMDB_PAGES_H
@@ -27,20 +27,20 @@
 /* How to check one table. */
 struct sr_pages_visitor {
     int (*compare)(void *arg, struct sr_bytes a, struct sr_bytes b);
-    /* Called for each entry, in order. NULL: no check of entries. The walk ends when it does not
-     * return SR_OK. With SR_AGAIN that is no error, and the walk returns SR_AGAIN. */
+    /* Optional; called for each entry in order. Any status but SR_OK stops the walk and is returned
+     * from it. SR_AGAIN is not an error. */
     int (*entry)(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err);
     void *arg;
-    struct sr_bytes from; /* begin at the first key that is not less; empty: at the first of all */
+    struct sr_bytes from; /* start at the first key >= this; empty: at the first key */
 };
 
 /* Check the file @path. The order of table @unordered is not checked, as its comparator is not
  * known yet. A missing or empty file is fine (@ret_empty). SR_CORRUPT, SR_FORMAT (not what LMDB 0.9
  * writes here), SR_IO. */
 int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err);
-/* The same, if the file has at most @bytes_max, or that is 0. Otherwise the tables that grow with
- * the data are checked from their root to their first leaf only. @ret_fully_checked says which it
- * was. */
+/* The same if @bytes_max is 0 or the file is no larger. Otherwise the tables that grow with the
+ * data are checked only from the root to the first leaf. @ret_fully_checked reports which was
+ * done. */
 int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
                          bool *ret_fully_checked, struct sr_err *err);
 /* Check table @name, whose keys are ordered as bytes, from the key @from to its end. */

@@ -8,7 +8,7 @@
  *   tree      page size or 0 u32, flags u16, depth u16, branch, leaf and overflow pages u64 each,
  *             entries u64, root u64
  *   node      at offsets listed from byte 16 to lower, from upper to the end without gaps, each
- *             begun at an even byte: 4 + 2 bytes of value size and flags (leaf), or 6 of page
+ *             at an even offset: 4 + 2 bytes of value size and flags (leaf), or 6 of page
  *             number (branch), key size u16, key, and in a leaf the value or where it is
  */
 #ifndef SR_STORAGE_MVCC_LMDB_PAGES_IMPL_H
@@ -44,12 +44,12 @@ struct sr_page_tree {
 struct sr_page_file {
     int fd;
     uint32_t page_size;
-    uint64_t pages;     /* whole ones in the file */
-    uint64_t last_page; /* that was ever used */
+    uint64_t pages;     /* complete pages in the file */
+    uint64_t last_page; /* highest page ever used */
     uint64_t transaction;
     struct sr_page_tree free;
     struct sr_page_tree main;
-    uint8_t *used; /* a bit a page */
+    uint8_t *used; /* one bit per page */
     uint64_t read_bytes;
     uint8_t *map;       /* LMDB's map of the file, or NULL. With it, ... */
     struct sr_buf cold; /* ... the numbers (u64) of pages that were read and had not been cached */
@@ -84,7 +84,7 @@ void sr_page_file_close(struct sr_page_file *file);
 /* For a file that LMDB has open, with fd and page_size set: read the meta page of @transaction. It
  * is valid only as long as no later transaction has committed. The caller frees file->used. */
 int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr_err *err);
-/* Whether all pages behind the end of the file are marked, as those of the free list are. */
+/* Whether all pages past the end of the file are marked, as free pages are. */
 bool sr_page_file_end_is_marked(const struct sr_page_file *file);
 void sr_page_tree_read(const uint8_t bytes[TREE_BYTES], struct sr_page_tree *ret);
 /* Mark @page as used. SR_CORRUPT when it is not in the file, or is used already. */
@@ -107,8 +107,8 @@ int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_pag
 
 /* ---- pages_walk.c ---- */
 
-/* Check all pages of @tree, mark them as used, and show its entries to @visitor. Errors call the
- * tree @name. The counts of the tree are compared only if the visitor has seen all of it. */
+/* Checks all pages of @tree, marks them as used, and passes its entries to @visitor. @name is used
+ * in errors. The tree's counts are verified only if the walk covers the entire tree. */
 int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree,
                       const struct sr_pages_visitor *visitor, const char *name, struct sr_err *err);
 

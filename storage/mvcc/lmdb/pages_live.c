@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Pages are read through LMDB's own descriptor: a node that has run out of them can still check.
+ * Reads pages of an open database through LMDB's own file descriptor, so that a node that has run
+ * out of descriptors can still check them.
  */
 #include "storage/mvcc/lmdb/pages_live.h"
 
@@ -11,8 +12,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
-/* A reader does not protect its meta page: the second commit after it writes there. So what was
- * read counts, as good or as damaged, only if not even the first has happened. */
+/* A read transaction does not protect its meta page: the second later commit overwrites it. The
+ * result, valid or corrupt, therefore counts only if no later commit has happened at all. */
 static int load_meta(struct sr_live_pages *live, const struct sr_lmdb *lmdb, struct sr_err *err)
 {
     MDB_txn *later = NULL;
@@ -20,17 +21,17 @@ static int load_meta(struct sr_live_pages *live, const struct sr_lmdb *lmdb, str
     int code = mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &later);
 
     if (code != 0) {
-        return sr_lmdb_failed(code, "begin to read", err);
+        return sr_lmdb_failed(code, "begin read transaction", err);
     }
     if (mdb_txn_id(later) != mdb_txn_id(live->txn)) {
-        status = sr_err_set(err, SR_LIMIT, "a commit came in between");
+        status = sr_err_set(err, SR_LIMIT, "interrupted by a concurrent commit");
     }
     mdb_txn_abort(later);
     return status;
 }
 
-/* LMDB does not say where its map is. But a value lies in a page of it, and that begins with its
- * number, which has just been checked. */
+/* Finds the address of LMDB's map, which LMDB does not expose, from a value in it: the value's page
+ * starts with its page number, which has just been checked. */
 static int find_map(struct sr_live_pages *live, const struct sr_lmdb *lmdb, struct sr_err *err)
 {
     MDB_val value;
@@ -48,12 +49,12 @@ int sr_live_pages_begin(struct sr_live_pages *live, const struct sr_lmdb *lmdb, 
 {
     *live = (struct sr_live_pages){.file.page_size = (uint32_t)lmdb->page_bytes};
     sr_check(mdb_env_get_fd(lmdb->env, &live->file.fd) == 0);
-    /* What the kernel had read ahead would pass for cached, and stay. */
+    /* Pages read ahead by the kernel would look cached and never be evicted. */
     (void)posix_fadvise(live->file.fd, 0, 0, POSIX_FADV_RANDOM);
     sr_lmdb_enter(lmdb);
     int code = mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &live->txn);
     if (code != 0) {
-        return sr_lmdb_failed(code, "begin to read", err);
+        return sr_lmdb_failed(code, "begin read transaction", err);
     }
     int status = load_meta(live, lmdb, err);
     if (status == SR_OK) {
@@ -62,7 +63,8 @@ int sr_live_pages_begin(struct sr_live_pages *live, const struct sr_lmdb *lmdb, 
     return status == SR_OK ? find_map(live, lmdb, err) : status;
 }
 
-/* Neighbours go together. The kernel keeps what is mapped, so the mapping goes first. */
+/* Evicts the pages in contiguous runs. The kernel keeps mapped pages, so they are unmapped
+ * first. */
 static void drop_cold(const struct sr_page_file *file)
 {
     const struct sr_buf *cold = &file->cold;

@@ -40,7 +40,8 @@ static int read_at(const struct sr_page_file *file, uint64_t offset, void *out, 
         return sr_err_errno(err, SR_IO, (int)-got, "read at %" PRIu64, offset);
     }
     if ((uint64_t)got != size) {
-        return sr_err_set(err, SR_CORRUPT, "cut off at %" PRIu64, offset + (uint64_t)got);
+        return sr_err_set(err, SR_CORRUPT, "file truncated at offset %" PRIu64,
+                          offset + (uint64_t)got);
     }
     return SR_OK;
 }
@@ -72,10 +73,10 @@ static int read_meta(const struct sr_page_file *file, uint64_t page, uint64_t of
     }
     if (sr_page_u16(bytes + 10) != PAGE_META || sr_page_u64(bytes) != page ||
         sr_page_u32(meta) != META_MAGIC) {
-        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is no meta page", page);
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is not a meta page", page);
     }
     if (sr_page_u32(meta + 4) != META_VERSION) {
-        return sr_err_set(err, SR_FORMAT, "format %u of LMDB", sr_page_u32(meta + 4));
+        return sr_err_set(err, SR_FORMAT, "unsupported LMDB format %u", sr_page_u32(meta + 4));
     }
     ret->page_size = sr_page_u32(meta + 24);
     sr_page_tree_read(meta + 24, &ret->free);
@@ -84,27 +85,29 @@ static int read_meta(const struct sr_page_file *file, uint64_t page, uint64_t of
     ret->transaction = sr_page_u64(meta + 32 + 2 * TREE_BYTES);
     if (ret->page_size < PAGE_SIZE_MIN || ret->page_size > PAGE_SIZE_MAX ||
         (ret->page_size & (ret->page_size - 1)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "meta %" PRIu64 ": pages of %u bytes", page,
+        return sr_err_set(err, SR_CORRUPT, "meta %" PRIu64 ": invalid page size %u", page,
                           ret->page_size);
     }
     return SR_OK;
 }
 
-/* Transactions write to the two meta pages in turn. So their numbers differ by one, and each is in
- * its own place. Before the first transaction both are 0. */
+/* Transactions alternate between the two meta pages, so their numbers differ by one and match the
+ * page's parity. Before the first transaction both are 0. */
 static int check_metas(const struct meta metas[METAS], struct sr_err *err)
 {
     uint64_t even = metas[0].transaction;
     uint64_t odd = metas[1].transaction;
 
     if (metas[0].page_size != metas[1].page_size) {
-        return sr_err_set(err, SR_CORRUPT, "the metas differ in the size of a page");
+        return sr_err_set(err, SR_CORRUPT, "meta pages disagree on the page size");
     }
     if ((even == 0 && odd == 0) ||
         (even % 2 == 0 && odd % 2 == 1 && (even + 1 == odd || odd + 1 == even))) {
         return SR_OK;
     }
-    return sr_err_set(err, SR_CORRUPT, "metas of transactions %" PRIu64 " and %" PRIu64, even, odd);
+    return sr_err_set(err, SR_CORRUPT,
+                      "meta pages have inconsistent transactions %" PRIu64 " and %" PRIu64, even,
+                      odd);
 }
 
 static int use_meta(struct sr_page_file *file, const struct meta *newest, uint64_t bytes,
@@ -117,7 +120,7 @@ static int use_meta(struct sr_page_file *file, const struct meta *newest, uint64
     file->free = newest->free;
     file->main = newest->main;
     /* Free pages at the end of the file may never have been written, but no more than one
-     * transaction adds. A file that was cut short shows later: some used page is missing. */
+     * transaction adds. Truncation is detected later, when a used page is missing. */
     if (file->last_page < 1 || file->last_page > file->pages + UNWRITTEN_MAX) {
         return sr_err_set(err, SR_CORRUPT, "%" PRIu64 " pages", file->last_page);
     }
@@ -157,7 +160,8 @@ int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr
         return status;
     }
     if (meta.transaction != transaction || meta.page_size != file->page_size) {
-        return sr_err_set(err, SR_CORRUPT, "meta %" PRIu64 " is not what was written", page);
+        return sr_err_set(err, SR_CORRUPT,
+                          "meta %" PRIu64 " does not match the committed transaction", page);
     }
     if (fstat(file->fd, &info) != 0) {
         return sr_err_errno(err, SR_IO, errno, "stat");
@@ -233,7 +237,9 @@ static void record_if_uncached(struct sr_page_file *file, uint64_t page)
 int sr_page_mark_used(struct sr_page_file *file, uint64_t page, struct sr_err *err)
 {
     if (page < METAS || page > file->last_page) {
-        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " of %" PRIu64, page, file->last_page);
+        return sr_err_set(err, SR_CORRUPT,
+                          "page %" PRIu64 " is out of range; the last page is %" PRIu64, page,
+                          file->last_page);
     }
     if (is_used(file, page)) {
         return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is used twice", page);
@@ -252,8 +258,8 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
         status = read_at(file, page * file->page_size, out, file->page_size, err);
     }
     if (status == SR_OK && sr_page_u64(out) != page) {
-        status = sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " says that it is %" PRIu64, page,
-                            sr_page_u64(out));
+        status = sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " has the header of page %" PRIu64,
+                            page, sr_page_u64(out));
     }
     return status;
 }
@@ -275,10 +281,11 @@ int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size,
     pages = sr_page_u32(header + 12);
     if (sr_page_u64(header) != page || sr_page_u16(header + 10) != PAGE_OVERFLOW || pages < least ||
         pages > file->last_page) {
-        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " does not begin a large value", page);
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is not a valid overflow page", page);
     }
-    if (least > file->pages || page > file->pages - least) { /* before there is memory for it */
-        return sr_err_set(err, SR_CORRUPT, "the large value of page %" PRIu64 " is cut off", page);
+    if (least > file->pages || page > file->pages - least) { /* before allocating memory for it */
+        return sr_err_set(err, SR_CORRUPT, "the overflow value at page %" PRIu64 " is truncated",
+                          page);
     }
     for (uint64_t i = 1; status == SR_OK && i < pages; i++) {
         status = sr_page_mark_used(file, page + i, err);

@@ -18,7 +18,7 @@ struct walk {
     struct sr_page_file *file;
     const struct sr_page_tree *tree;
     const struct sr_pages_visitor *visitor; /* compare NULL: in any order */
-    uint8_t *pages;                         /* one of each level */
+    uint8_t *pages;                         /* one per level */
     uint64_t branch_pages;
     uint64_t leaf_pages;
     uint64_t overflow_pages;
@@ -29,8 +29,8 @@ struct walk {
     bool has_before;
     bool is_separator;
     bool seeking; /* visitor->from has not been reached */
-    /* The visitor has had enough. The keys in the pages at hand are still put to the test of order:
-     * the walk that goes on from here finds its way by them. */
+    /* The visitor has stopped. The keys in the pages already read are still checked for order,
+     * because the next walk relies on them to resume. */
     bool stopped;
     struct sr_buf big;
 };
@@ -92,8 +92,8 @@ static inline bool node_of(size_t page_size, const uint8_t *page, size_t i, stru
     return true;
 }
 
-/* The nodes lie one after the other at the end of the page. Whether they fill that space exactly,
- * and no two begin at the same place. */
+/* Whether the nodes, stored contiguously at the end of the page, fill that space exactly, with no
+ * two at the same offset. */
 static bool has_valid_nodes(size_t page_size, const uint8_t *page)
 {
     size_t total = 0;
@@ -187,7 +187,7 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
 
     walk->entries++;
     if ((node->flags & ~(NODE_BIG | NODE_TREE)) != 0 || node->key.size == 0) {
-        return sr_err_set(err, SR_CORRUPT, "an impossible entry");
+        return sr_err_set(err, SR_CORRUPT, "invalid entry");
     }
     status = check_order(walk, node->key, false, err);
     walk->seeking = walk->seeking && compare_to_start(walk, node->key) < 0;
@@ -229,7 +229,7 @@ static int walk_branch(struct walk *walk, const uint8_t *page, unsigned level, s
 
     walk->branch_pages++;
     if (count_of(page) < 2) {
-        return sr_err_set(err, SR_CORRUPT, "a branch with one child");
+        return sr_err_set(err, SR_CORRUPT, "branch page has only one child");
     }
     for (size_t i = 0; status == SR_OK && i < count_of(page); i++) {
         struct node node;
@@ -254,7 +254,7 @@ static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct 
     if (status == SR_OK && (sr_page_u16(page + 10) != (leaf ? PAGE_LEAF : PAGE_BRANCH) ||
                             !has_valid_header(walk->file->page_size, page) ||
                             !has_valid_nodes(walk->file->page_size, page))) {
-        status = sr_err_set(err, SR_CORRUPT, "its structure is damaged");
+        status = sr_err_set(err, SR_CORRUPT, "corrupt page structure");
     }
     if (status == SR_OK) {
         status = leaf ? walk_leaf(walk, page, err) : walk_branch(walk, page, level, err);
@@ -280,7 +280,7 @@ int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree
     int status = SR_OK;
 
     if ((tree->root == PAGE_NONE) != (tree->depth == 0) || tree->depth > DEPTH_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "table %s: impossible depth %u", name, tree->depth);
+        return sr_err_set(err, SR_CORRUPT, "table %s: invalid depth %u", name, tree->depth);
     }
     walk.pages = sr_alloc((size_t)file->page_size * (tree->depth + 1u));
     if (tree->depth > 0) {

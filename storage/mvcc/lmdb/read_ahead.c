@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Pages that one transaction wrote lie behind each other, with a few of other tables between them.
- * So a run goes on over small gaps, and over small steps back.
+ * Detects sequential reads and issues read-ahead. Pages written by one transaction are nearly
+ * contiguous, with a few pages of other tables in between, so a run tolerates small gaps and small
+ * backward steps.
  */
 #include "storage/mvcc/lmdb/read_ahead.h"
 
@@ -9,7 +10,7 @@
 
 #define GAP_PAGES   32
 #define RUN_MIN     4
-#define CHUNK_PAGES 32 /* the kernel may cut longer advice short */
+#define CHUNK_PAGES 32 /* the kernel may truncate longer advice */
 #define AHEAD_MAX   512
 #define LINE_BYTES  64
 
@@ -44,7 +45,7 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     if (++ahead->run < RUN_MIN) {
         return;
     }
-    __builtin_prefetch(begin + page_bytes); /* the translation of its address takes longest */
+    __builtin_prefetch(begin + page_bytes); /* address translation takes longest */
     sr_prefetch_page(begin);
     uintptr_t until = page + (4 * ahead->run < AHEAD_MAX ? 4 * ahead->run : AHEAD_MAX);
     for (ahead->requested = ahead->requested > page ? ahead->requested : page;
@@ -60,7 +61,7 @@ void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t 
     uint8_t *page = (uint8_t *)inside - (uintptr_t)inside % page_bytes;
     uint64_t number;
 
-    /* LMDB does not say where its map begins, but each page begins with its number. */
+    /* LMDB does not expose the start of its map, but each page starts with its number. */
     __builtin_memcpy(&number, page, sizeof(number));
     if (number < file_bytes / page_bytes) {
         (void)madvise(page - number * page_bytes, map_bytes,

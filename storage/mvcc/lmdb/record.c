@@ -22,11 +22,11 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
 
     if (val->mv_size < SR_NAME_BLOCK_BYTES + SR_IDX_SUFFIX_BYTES ||
         val->mv_size > SR_IDX_KEY_BYTES || encrypted_name_size % SR_NAME_BLOCK_BYTES != 0) {
-        return sr_err_set(err, SR_CORRUPT, "index: a key of %zu bytes", val->mv_size);
+        return sr_err_set(err, SR_CORRUPT, "index: invalid key size %zu", val->mv_size);
     }
     revision = ~sr_get_u64(data + encrypted_name_size);
     if (revision == 0 || revision > INT64_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "index: a key with an impossible revision");
+        return sr_err_set(err, SR_CORRUPT, "index: key has an invalid revision");
     }
     *ret_encrypted_name = (struct sr_bytes){data, encrypted_name_size};
     *ret_revision = (int64_t)revision;
@@ -35,7 +35,7 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
 
 /* ---- Both tables ---- */
 
-/* What a value of @table, 'i' or 'l', is bound to: name, revision, and in the log the sub. */
+/* Builds the associated data for @table ('i' or 'l'): name, revision, and for the log, sub. */
 static struct sr_bytes aad_of(uint8_t out[AAD_BYTES], uint8_t table, struct sr_bytes encrypted_name,
                               const struct sr_version *version)
 {
@@ -69,8 +69,8 @@ int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
     uint8_t header[SR_ANY_HEADER_BYTES];
     struct sr_bytes plain = {header, encrypted->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
 
-    if (plain.size > sizeof(header)) { /* or less than nothing */
-        return sr_err_set(err, SR_CORRUPT, "revision %lld: header of %zu bytes",
+    if (plain.size > sizeof(header)) { /* also catches underflow */
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: invalid header size %zu",
                           (long long)revision, encrypted->mv_size);
     }
     *ret_version = (struct sr_version){.mod_revision = revision};
@@ -124,7 +124,7 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                             (struct sr_bytes){value->data, value->size}, out, err);
 }
 
-/* Read what precedes the links of a record, all of which is in its first piece. Returns the size of
+/* Reads the fields before a record's links, which are all in its first chunk. Returns the size of
  * the links. */
 static size_t read_head(struct sr_reader *reader, struct sr_bytes *ret_encrypted_name)
 {
@@ -141,7 +141,7 @@ static size_t read_head(struct sr_reader *reader, struct sr_bytes *ret_encrypted
 
 static int invalid_record(int64_t revision, struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
+    return sr_err_set(err, SR_CORRUPT, "revision %lld: invalid record", (long long)revision);
 }
 
 bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name)
@@ -233,13 +233,13 @@ int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, s
     sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)chunk);
     int status = mdb_cursor_get(cursor, &key, ret, MDB_SET_KEY);
     if (status == MDB_NOTFOUND) {
-        return sr_err_set(err, SR_CORRUPT, "revision %lld: piece %zu of its record is missing",
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: record chunk %zu is missing",
                           (long long)version->mod_revision, chunk);
     }
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "read log", err);
 }
 
-/* Whether that piece is the entry after @cursor, as it is for keys that were written in order. */
+/* Whether that chunk is the entry after @cursor, as it is for keys that were written in order. */
 static bool is_next(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
                     MDB_val *ret)
 {
@@ -251,7 +251,7 @@ static bool is_next(MDB_cursor *cursor, const struct sr_version *version, size_t
            memcmp(key.mv_data, bytes, sizeof(bytes)) == 0;
 }
 
-/* Join the pieces of a record. A single piece is used in place. */
+/* Joins the chunks of a record. A single chunk is used in place. */
 static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
                        size_t encrypted_name_size, const struct sr_version *version,
                        struct sr_buf *scratch, MDB_val *ret, struct sr_err *err)
@@ -273,7 +273,7 @@ static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
         size_t want = left < SR_RECORD_CHUNK_BYTES ? left : SR_RECORD_CHUNK_BYTES;
         if (ret->mv_size != want) {
             return sr_err_set(err, SR_CORRUPT,
-                              "revision %lld: piece %zu of its record has %zu bytes, not %zu",
+                              "revision %lld: record chunk %zu has %zu bytes, expected %zu",
                               (long long)version->mod_revision, chunk, ret->mv_size, want);
         }
         if (want == size) {
@@ -309,7 +309,8 @@ int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
         return status;
     }
     if (!sr_bytes_equal(record.encrypted_name, encrypted_name)) {
-        return sr_err_set(err, SR_CORRUPT, "revision %lld: its record is of another key", revision);
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: record belongs to a different key",
+                          revision);
     }
     status = sr_record_decrypt(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err);
     if (status == SR_OK && !headers_agree(&found, version)) {

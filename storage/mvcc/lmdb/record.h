@@ -19,7 +19,7 @@
 
 #define SR_IDX_SUFFIX_BYTES 8
 #define SR_IDX_KEY_BYTES    (SR_ENCRYPTED_NAME_BYTES_MAX + SR_IDX_SUFFIX_BYTES)
-#define SR_LOG_EVENT_BYTES  12 /* of the key, without the piece */
+#define SR_LOG_EVENT_BYTES  12 /* of the key, without the chunk number */
 #define SR_LOG_KEY_BYTES    14
 #define SR_LINKS_BIT        0x40u
 
@@ -35,14 +35,14 @@ static inline void sr_idx_key_set_revision(struct sr_idx_key *key, int64_t revis
     sr_put_u64(key->bytes + key->encrypted_name_size, ~(uint64_t)revision);
 }
 
-/* A place before the newest version: MDB_SET_RANGE finds the first version of this name, or else
- * the next name. */
+/* Sets a position before the newest version: MDB_SET_RANGE finds the first version of this name, or
+ * else the next name. */
 static inline void sr_idx_key_set_first(struct sr_idx_key *key)
 {
     memset(key->bytes + key->encrypted_name_size, 0, SR_IDX_SUFFIX_BYTES);
 }
 
-/* A place after the oldest version: MDB_SET_RANGE finds the next name. */
+/* Sets a position after the oldest version: MDB_SET_RANGE finds the next name. */
 static inline void sr_idx_key_set_last(struct sr_idx_key *key)
 {
     memset(key->bytes + key->encrypted_name_size, 0xff, SR_IDX_SUFFIX_BYTES);
@@ -72,7 +72,7 @@ static inline void sr_log_key_pack(uint8_t out[SR_LOG_KEY_BYTES], int64_t revisi
     sr_put_u16(out + 12, chunk);
 }
 
-/* Flush thread: set @out to the sealed header of @version. */
+/* Flush thread: sets @out to the encrypted header of @version. */
 int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
                       const struct sr_version *version, struct sr_buf *out, struct sr_err *err);
 /* Decrypt the header @encrypted of the idx entry (@encrypted_name, @revision). */
@@ -83,7 +83,7 @@ int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
 int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
                          MDB_val encrypted, struct sr_version *ret_version, struct sr_err *err);
 
-/* The parts of a record. Nothing is proved of them. */
+/* The fields of a record, not yet authenticated. */
 struct sr_record {
     struct sr_bytes encrypted_name;
     struct sr_bytes links;
@@ -95,28 +95,27 @@ struct sr_record {
 int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                       const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
                       struct sr_err *err);
-/* Find the encrypted name in @first, the first piece of a record. False: it has none. */
+/* Finds the encrypted name in @first, the first chunk of a record. Returns false if malformed. */
 bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name);
 /* Set @links to those in the record of @version, through @cursor on the log table. They are not
  * authenticated. SR_CORRUPT. */
 int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct sr_buf *links,
                     struct sr_err *err);
-/* Find the parts in @stored, a complete record. SR_CORRUPT, with @revision in its text. */
+/* Splits @stored, a complete record, into its fields. SR_CORRUPT, naming @revision. */
 int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
                     struct sr_err *err);
 /* Decrypt @record, which was found at the revision and sub of @version. Complete @version, and
  * append the value to @value. SR_CORRUPT, SR_KEY. */
 int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
                       struct sr_version *version, struct sr_buf *value, struct sr_err *err);
-/* How large the record of @version is, whose first piece is @first. */
+/* Returns the size of the record of @version, whose first chunk is @first. */
 size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
                        const struct sr_version *version);
-/* Move @cursor, on the log table, to a piece of the record of @version. SR_CORRUPT: it is missing.
- */
+/* Moves @cursor, on the log table, to a chunk of the record of @version. SR_CORRUPT if missing. */
 int sr_record_find_chunk(MDB_cursor *cursor, const struct sr_version *version, size_t chunk,
                          MDB_val *ret, struct sr_err *err);
-/* Read the record of @version through @cursor, on the log table, and append its value to @value.
- * @scratch is used to join the pieces. */
+/* Reads the record of @version through @cursor, on the log table, and appends its value to @value.
+ * @scratch is used to join the chunks. */
 int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
                    struct sr_bytes encrypted_name, const struct sr_version *version,
                    struct sr_buf *scratch, struct sr_buf *value, struct sr_err *err);

@@ -10,7 +10,7 @@
  *
  *   table                     the hash of a row covers
  *   meta                      its name and its authentication tag; `state` itself is left out
- *   log                       the revision and subrevision of its first piece
+ *   log                       the revision and subrevision of its first chunk
  *   lease, attached, request  its key, which determines the value
  *   idx                       only for links (links.h): its key. They are also counted
  *

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One writer adds entries while any thread reads. The writer completes an entry first and then
- * stores the pointer to it (release); readers load that pointer (acquire).
+ * Implements the memtable's hash table and version lists. One writer adds entries while any thread
+ * reads: the writer completes an entry and then stores the pointer to it (release), and readers
+ * load that pointer (acquire).
  */
 #include "storage/mvcc/memtable/memtable.h"
 
@@ -181,7 +182,7 @@ const struct sr_memtable_entry *sr_memtable_slot_at(const struct sr_memtable_slo
 
 /* ---- Adding ---- */
 
-/* Let readers find @entry, which has its version and value. */
+/* Makes @entry, whose version and value are set, visible to readers. */
 static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entry,
                     struct sr_bytes key, uint32_t hash)
 {
@@ -275,7 +276,7 @@ const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtab
     return sr_memtable_slot_at(slot_find(memtable->index, key, hash_of(memtable, key)), revision);
 }
 
-/* Where little is written, tables are empty, and their buckets not in the cache. */
+/* Under light write load, tables are empty and their buckets are not in the CPU cache. */
 static bool has_entries(const struct sr_memtable *memtable)
 {
     return memtable != NULL && atomic_load(&memtable->entries) > 0;

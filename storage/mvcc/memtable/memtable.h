@@ -34,7 +34,7 @@ struct sr_state {
     struct sr_audit_span audit; /* zeros: there is no entry */
     struct sr_subjects_point subjects;
     struct sr_request_clock requests;
-    uint64_t leases_granted; /* ever: the number of the last lease; 0: there was none */
+    uint64_t leases_granted; /* number of the last lease granted; 0: none */
 };
 
 struct sr_dedup_entry;  /* storage/mvcc/dedup/request_ids.h */
@@ -45,20 +45,19 @@ struct sr_memtable_slot;
 struct sr_memtable {
     atomic_uint references;
     struct sr_memtable_index *index;
-    int64_t after; /* it has all events after this revision, up to the next table's; set by its
-                      maker before others see it */
+    int64_t after; /* holds all events after this revision, up to the next table's; set before the
+                      table is published */
     atomic_size_t entries;
     atomic_size_t bytes; /* of the arenas */
 
-    /* The request ids to store with this table, oldest first. They belong to the apply thread until
-     * the freeze, then to the flush thread. That one passes the list to sr_requests_write and then
-     * to sr_requests_release. */
+    /* The deduplication entries to flush with this table. Owned by the apply thread until the
+     * freeze, then by the flush thread, which passes them to sr_requests_write and
+     * sr_requests_release. */
     struct sr_dedup_entry *dedup; /* oldest first */
     struct sr_dedup_entry *dedup_last;
     size_t dedup_bytes; /* counted towards memtable_bytes_max */
 
-    /* The changes of leases, oldest first. They belong to the same two threads, one after the
-     * other. */
+    /* Lease changes, oldest first. Owned in the same way. */
     struct sr_lease_change *leases;
     struct sr_lease_change *leases_last;
     size_t leases_bytes; /* counted likewise */
@@ -78,20 +77,19 @@ struct sr_memtable_entry {
     struct sr_version version;
     const uint8_t *key;
     uint32_t key_size;
-    uint32_t jump_length;                  /* how many versions older that one is */
+    uint32_t jump_length;                  /* distance to @jump, in versions */
     const struct sr_memtable_entry *older; /* of its key; NULL: none */
     const struct sr_memtable_entry *jump;  /* to a still older one, for searches; NULL: none */
-    /* An entry that was added as a header ends here. */
+    /* Header-only entries omit the fields below. */
     const uint8_t *value;
     _Atomic(struct sr_memtable_entry *) log_next; /* see sr_memtable_log_next */
     struct sr_memtable_entry *lease_next; /* an older one of the same lease: memtable_leases.h */
-    int64_t lease_before; /* that this version took its key from; 0: none; flush thread only */
+    int64_t lease_before; /* lease this version detached the key from; 0: none; flush thread only */
 };
 
 #define SR_MEMTABLE_CURSOR_KEYS 32
 
-/* A place in the order of keys. It may miss keys that are added after the seek. Zeros are a cursor
- * at its end. */
+/* A position in key order. It may miss keys added after the seek. A zeroed cursor is exhausted. */
 struct sr_memtable_cursor {
     const struct sr_memtable *memtable;
     size_t at;
@@ -99,16 +97,16 @@ struct sr_memtable_cursor {
     const struct sr_memtable_slot *keys[SR_MEMTABLE_CURSOR_KEYS];
 };
 
-/* @hash_key seeds the hash of the keys, so that nobody can choose keys that collide. */
+/* @hash_key seeds the key hash, so that clients cannot force collisions. */
 struct sr_memtable *sr_memtable_new(const uint8_t hash_key[16]);
 void sr_memtable_ref(struct sr_memtable *memtable);
-void sr_memtable_unref(struct sr_memtable *memtable); /* any thread; NULL is fine */
+void sr_memtable_unref(struct sr_memtable *memtable); /* any thread; accepts NULL */
 
 /* Add a version. Only one thread may write, and versions come in ascending order of (mod_revision,
  * sub). */
 void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct sr_bytes value,
                      const struct sr_version *version);
-/* The version that was added last took its key from @lease. */
+/* Records that the last added version detached its key from @lease. */
 void sr_memtable_detach(struct sr_memtable *memtable, int64_t lease);
 /* As sr_memtable_add, but without the value. A table of such headers has no log. */
 void sr_memtable_add_header(struct sr_memtable *memtable, struct sr_bytes key,
@@ -120,12 +118,11 @@ void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memta
 /* The newest entry of @key at or below @revision, tombstones included; NULL if none. */
 const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtable,
                                                 struct sr_bytes key, int64_t revision);
-/* The same in the first of @count tables that has one. They have the same hash key; NULL is fine.
- */
+/* The same for the first of @count tables that has one. They share a hash key, and may be NULL. */
 const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tables, size_t count,
                                                  struct sr_bytes key, int64_t revision);
-/* Bring into the processor's cache what sr_memtables_get will read for @keys, SR_PREFETCH_KEYS_MAX
- * at most. Together they wait for memory about as long as one does. */
+/* Prefetches what sr_memtables_get will read for up to SR_PREFETCH_KEYS_MAX @keys, so that their
+ * memory latencies overlap. */
 void sr_memtables_prefetch_keys(struct sr_memtable *const *tables, size_t count,
                                 const struct sr_bytes *keys, size_t key_count);
 /* Put @cursor before the first key at or after @key. With @above, the key must be greater. */
@@ -147,7 +144,7 @@ sr_memtable_log_next(const struct sr_memtable_entry *entry)
     return atomic_load_explicit(&entry->log_next, memory_order_acquire);
 }
 
-/* Begin to load the header in @entry into the processor's cache. NULL is fine. */
+/* Prefetches the header of @entry, which may be NULL. */
 static inline void sr_memtable_prefetch(const struct sr_memtable_entry *entry)
 {
     if (entry != NULL) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Blocks of memory, linked in a list; new pieces come from the newest block. The first block is
- * small, and the others are large enough for huge pages.
+ * Allocates from the newest block in a linked list. The first block is small, and the others are
+ * large enough for huge pages.
  */
 #include "storage/mvcc/memtable/memtable_arena.h"
 
@@ -11,13 +11,13 @@
 #include "base/huge.h"
 
 /* A small table needs only a small block. Later blocks are a multiple of a huge page: with small
- * pages, almost every step through a large table would miss the processor's address cache. */
+ * pages, almost every step through a large table would miss the TLB. */
 #define FIRST_BLOCK_BYTES ((size_t)256 * 1024)
 
 struct sr_plain_block {
     struct sr_plain_block *next;
     size_t size; /* of the mapping */
-    size_t used; /* set when the next block is begun, or at the end */
+    size_t used; /* set when the next block is started, or at close */
 };
 
 static struct sr_plain_block *block_new(size_t size, bool first)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The memory of one memtable: given out in pieces, released all at once. It holds plaintext, so it
- * is kept out of core dumps and wiped before the system gets it back.
+ * Provides the arena allocator of a memtable. The memory holds plaintext, so it is excluded from
+ * core dumps and wiped when the arena is released.
  */
 #ifndef SR_STORAGE_MVCC_MEMTABLE_MEMTABLE_ARENA_H
 #define SR_STORAGE_MVCC_MEMTABLE_MEMTABLE_ARENA_H

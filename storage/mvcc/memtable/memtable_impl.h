@@ -36,7 +36,7 @@ struct sr_memtable_index {
     struct sr_memtable_entry *log_last;
     size_t log_size;
     _Atomic(const struct sample *) newest_sample; /* the oldest one is at the first entry */
-    pthread_mutex_t tree_mutex;                   /* held for one way from the root to a leaf */
+    pthread_mutex_t tree_mutex;                   /* held for one root-to-leaf descent */
     struct sr_memtable_node *root;                /* NULL: the table is empty */
 };
 

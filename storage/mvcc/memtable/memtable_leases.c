@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Most memtables have no key under a lease, so the buckets are made with the first one.
+ * Indexes memtable entries by lease. Most memtables have no attached keys, so the buckets are
+ * allocated on first use.
  */
 #include "storage/mvcc/memtable/memtable_leases.h"
 
@@ -14,7 +15,7 @@ struct sr_memtable_lease {
     _Atomic(struct sr_memtable_entry *) newest;
 };
 
-/* Ids are random, or small numbers that somebody has chosen. */
+/* IDs are random, or small numbers chosen by clients. */
 static size_t bucket_of(int64_t id)
 {
     return (size_t)(((uint64_t)id * UINT64_C(0x9e3779b97f4a7c15)) >> 50);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The entries of a memtable by lease: a hash table of the leases, and a list of entries for each.
- * As in memtable.h, one thread adds while any thread reads. For the files of the memtable, and for
- * those who look for the keys of a lease.
+ * Indexes the entries of a memtable by lease: a hash table of leases, each with a list of entries.
+ * As in memtable.h, one thread adds while any thread reads. Used by the memtable and by lease key
+ * searches.
  */
 #ifndef SR_STORAGE_MVCC_MEMTABLE_MEMTABLE_LEASES_H
 #define SR_STORAGE_MVCC_MEMTABLE_MEMTABLE_LEASES_H
@@ -15,7 +15,7 @@
 struct sr_memtable_entry;
 struct sr_memtable_lease;
 
-/* All zeros at first. */
+/* Zero-initialize before use. */
 struct sr_memtable_leases {
     struct sr_plain_arena arena;
     _Atomic(_Atomic(struct sr_memtable_lease *) *) buckets; /* NULL: no entry has a lease */

@@ -8,10 +8,10 @@
 #include "storage/mvcc/memtable/memtable_arena.h"
 #include "storage/mvcc/memtable/memtable_impl.h"
 
-/* Every so many entries, a mark helps readers to find their place in the log. */
+/* Entries between samples, which let readers seek in the log. */
 #define SAMPLE_INTERVAL 16
 
-/* A place in the log. */
+/* A position in the log. */
 struct sample {
     const struct sample *previous;
     struct sr_memtable_entry *entry;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The keys of a memtable in order: a B+ tree that only grows. A search should not wait for the
- * memory of each key that it compares. So a node has eight bytes of each of its keys: the first
- * ones that may differ there (Graefe, Modern B-Tree Techniques, 3.4 and 3.5).
+ * Orders the keys of a memtable in an insert-only B+ tree. To avoid a cache miss per comparison, a
+ * node stores eight bytes of each key: the first that can differ within that node (Graefe, Modern
+ * B-Tree Techniques, 3.4 and 3.5).
  */
 #include <string.h>
 
@@ -14,12 +14,12 @@
 
 struct sr_memtable_node {
     uint32_t count;
-    uint32_t shared; /* bytes that low and high have in common, and so has all between them */
+    uint32_t shared; /* length of the prefix common to low, high, and all keys between */
     bool is_leaf;
     const struct sr_memtable_slot *low;  /* all keys that belong here are at or above it, ... */
     const struct sr_memtable_slot *high; /* ... and below this one; NULL: there is no bound */
     const struct sr_memtable_node *next; /* on its level */
-    uint64_t heads[FANOUT];              /* of the keys, behind the shared bytes */
+    uint64_t heads[FANOUT];              /* of the keys, after the shared prefix */
     const struct sr_memtable_slot *keys[FANOUT]; /* above the leaves: each child's low */
     struct sr_memtable_node *children[];         /* a leaf has none */
 };
@@ -64,7 +64,7 @@ static size_t rank_of(const struct sr_memtable_node *node, struct sr_bytes key, 
     return low;
 }
 
-/* The child of @node where @key belongs. All of it is asked of the memory at once. */
+/* Returns the child of @node where @key belongs, and prefetches all of it. */
 static struct sr_memtable_node *child_for(const struct sr_memtable_node *node, struct sr_bytes key)
 {
     struct sr_memtable_node *child = node->children[rank_of(node, key, true) - 1];
@@ -87,7 +87,7 @@ static struct sr_memtable_node *node_new(struct sr_memtable_index *index, bool i
     return node;
 }
 
-/* Add @slot to @node, which has room. @child is NULL for a leaf. */
+/* Adds @slot to @node, which is not full. @child is NULL for a leaf. */
 static void insert(struct sr_memtable_node *node, const struct sr_memtable_slot *slot,
                    struct sr_memtable_node *child)
 {
@@ -105,7 +105,7 @@ static void insert(struct sr_memtable_node *node, const struct sr_memtable_slot 
     }
 }
 
-/* The bounds of @node have come closer. If they share more bytes now, the heads move on. */
+/* Extends the shared prefix after the bounds of @node have narrowed, and updates the heads. */
 static void narrow(struct sr_memtable_node *node)
 {
     const struct sr_memtable_slot *low = node->low;
@@ -144,7 +144,7 @@ static void split(struct sr_memtable_index *index, struct sr_memtable_node *pare
     insert(parent, right->low, right);
 }
 
-/* Full nodes are split on the way down, so that each parent has room. */
+/* Full nodes are split on the way down, so that a parent is never full. */
 void sr_memtable_order(struct sr_memtable_index *index, const struct sr_memtable_slot *slot)
 {
     pthread_mutex_lock(&index->tree_mutex);

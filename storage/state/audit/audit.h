@@ -9,33 +9,33 @@
 #include "proto/audit.pb-c.h"
 #include "storage/mvcc/store.h"
 
-/* Blocks that one mark removes from the database. One flush deletes them all. */
-#define SR_AUDIT_MARK_BLOCKS_MAX 20000
+/* Maximum number of blocks that one prune record removes. One flush deletes them all. */
+#define SR_AUDIT_PRUNE_BLOCKS_MAX 20000
 
-/* The epoch of the record; 0: the audit was never on. Costs one atomic read. */
+/* Returns the epoch of the audit state; 0 if auditing was never enabled. Costs one atomic read. */
 uint64_t sr_store_audit_epoch(const struct sr_store *store);
 
-/* A copy of the record, which always has a policy. */
+/* Returns a copy of the audit state, which always has a policy. */
 Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store);
-void sr_audit_state_free(Strongroom__V1__AuditState *state); /* NULL is fine */
+void sr_audit_state_free(Strongroom__V1__AuditState *state); /* accepts NULL */
 
 /* Whether @policy records all that @requested does, and keeps it as long. */
 bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
                               const Strongroom__V1__AuditPolicy *requested);
 
-/* Append the signed proof of this node's copy to @out, or nothing if there is no entry.
- * SR_NOT_FOUND: the cluster has no signing key yet, or the record has just changed. SR_REJECTED,
- * SR_LIMIT: try again. Otherwise the store has failed. */
+/* Appends a signed checkpoint of this node's copy to @out, or nothing if the log is empty.
+ * SR_NOT_FOUND: the cluster has no signing key yet, or the audit state changed concurrently.
+ * SR_REJECTED, SR_LIMIT: retry. Any other error means that the store has failed. */
 int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
                              struct sr_err *err);
 
-/* Append a signed mark for the oldest blocks that have expired at @now_ms, up to entry @until_max
- * at most. Appends nothing if pruning is not worth it yet. It reads the disk, and fails as above.
- */
+/* Appends a signed prune record for the oldest blocks that have expired at @now_ms, up to entry
+ * @until_max. Appends nothing if pruning is not yet worthwhile. Reads the disk, and fails as
+ * above. */
 int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
                                uint64_t until_max, struct sr_buf *out, struct sr_err *err);
 
-/* Refresh the store's metrics. @requested: what this node's configuration asks for. */
+/* Refreshes the store's metrics. @requested is the policy in this node's configuration. */
 void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes the entries. A command has one unless it is named here as routine. So a change and its
- * entry are one step, and every node makes the same chain.
+ * Creates audit entries during apply. Every command gets one unless it is listed here as routine,
+ * so a change and its entry are atomic, and every node builds the same chain.
  */
 #include "storage/state/audit/audit_apply.h"
 
@@ -13,7 +13,7 @@
 #include "storage/mvcc/state_hash.h"
 #include "storage/state/apply_internal.h"
 
-/* A command that was rejected before it ran must not take much room. */
+/* Limits the space used by a command that was rejected before it ran. */
 #define REJECTED_KEYS_BYTES_MAX 1024
 
 _Static_assert(SR_AUDIT_KEYS_BYTES_MAX > 2 * SR_KEY_BYTES_MAX + 16, "an entry holds any range");
@@ -77,7 +77,7 @@ void sr_audit_before(struct sr_store *store)
     sr_audit_description_clear(&audit->description);
 }
 
-/* An entry for an incremental backup would make the next one due. */
+/* Auditing an incremental backup would make the next one due. */
 static bool is_routine_backup(const Strongroom__BackupChange *command)
 {
     switch (command->change_case) {
@@ -94,7 +94,7 @@ static bool is_routine_backup(const Strongroom__BackupChange *command)
     }
 }
 
-/* What nodes do all day by themselves. */
+/* Whether @command is periodic background work of the nodes. */
 static bool is_routine(const Strongroom__Command *command, bool has_keys)
 {
     switch (command->operation_case) {
@@ -132,7 +132,7 @@ static void describe_command(struct sr_audit_description *description,
     if (description->operation.size > 0) {
         return;
     }
-    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) { /* as below, but sooner */
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) { /* fast path */
         sr_buf_append(&description->operation, "put", strlen("put"));
         (void)sr_audit_keys_of(&description->keys, &command->put->base);
         return;
@@ -148,8 +148,8 @@ static void describe_command(struct sr_audit_description *description,
     }
 }
 
-/* Whether @error is decided before a command runs. Any other error can tell its client what the
- * compares of a transaction found. */
+/* Whether @error is decided before a command runs. Any other error can reveal to the client what
+ * the compares of a transaction found. */
 static bool is_rejected_early(enum sr_api_error error)
 {
     return error == SR_API_PERMISSION_DENIED || error == SR_API_USER_EMPTY ||
@@ -195,7 +195,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
         is_routine(command, audit->description.keys.size > 0)) {
         return SR_OK;
     }
-    /* Only the node that answers finds an answer too large. The command took effect on all. */
+    /* Only the responding node detects an oversized response. The command took effect on all. */
     if (error == SR_API_RESULT_NOT_STORED || error == SR_API_RESPONSE_TOO_LARGE) {
         error = SR_API_NONE;
     }

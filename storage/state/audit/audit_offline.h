@@ -19,7 +19,7 @@ struct sr_audit_origin {
     bool starts_log; /* start an audit log if the state has none */
 };
 
-/* Write what has changed, although the applied index has not. Fails as sr_store_flush does. */
+/* Flushes changes that were made without advancing the applied index. Fails as sr_store_flush. */
 int sr_store_flush_offline(struct sr_store *store, struct sr_err *err);
 
 /* Record that @origin wrote all keys, and flush the store. Does nothing if that is recorded

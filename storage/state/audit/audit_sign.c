@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes proofs and marks from what this node has, with the key that signs backups.
+ * Creates checkpoints and prune records from this node's audit log, signed with the backup signing
+ * key.
  */
 #include <string.h>
 
@@ -12,7 +13,7 @@
 
 #define DAY_MS UINT64_C(86400000)
 
-/* ---- Proofs ---- */
+/* ---- Checkpoints ---- */
 
 struct builder {
     Strongroom__V1__AuditCheckpoint checkpoint;
@@ -23,7 +24,7 @@ struct builder {
     Strongroom__RetiredKey *previous_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 
-/* The head alone shows that a chain was written anew. Links at even distances show from where. */
+/* The head alone reveals that a chain was rewritten. Evenly spaced links show from where. */
 static int add_links(struct builder *builder, struct sr_view *view, struct sr_err *err)
 {
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
@@ -81,7 +82,7 @@ int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_
     struct sr_view *view = NULL;
     int status = sr_view_open(store, &view, err);
     if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
-        status = sr_err_set(err, SR_NOT_FOUND, "the audit record has just changed");
+        status = sr_err_set(err, SR_NOT_FOUND, "the audit state changed concurrently");
     }
     status = status == SR_OK ? add_links(&builder, view, err) : status;
     sr_view_close(view);
@@ -97,7 +98,7 @@ int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_
     return sr_audit_fail_if_corrupt(store, status, err);
 }
 
-/* ---- Marks ---- */
+/* ---- Prune records ---- */
 
 static void keep_newest(void *arg, const struct sr_audit_entry *entry)
 {
@@ -105,7 +106,7 @@ static void keep_newest(void *arg, const struct sr_audit_entry *entry)
     *newest_ms = entry->time_ms > *newest_ms ? entry->time_ms : *newest_ms;
 }
 
-/* Pruning is an entry itself. So it waits until the first block is overdue by @slack_ms. */
+/* Pruning adds an entry itself, so it waits until the first block is overdue by @slack_ms. */
 static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_ms,
                         uint64_t slack_ms, uint64_t until_max, struct sr_audit_link *ret,
                         struct sr_err *err)
@@ -113,7 +114,7 @@ static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_m
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     struct sr_audit_block block;
     int status = SR_OK;
-    for (size_t i = 0; i < SR_AUDIT_MARK_BLOCKS_MAX && cursor.at.number < cursor.span.head.number;
+    for (size_t i = 0; i < SR_AUDIT_PRUNE_BLOCKS_MAX && cursor.at.number < cursor.span.head.number;
          i++) {
         uint64_t newest_ms = 0;
         status = sr_audit_next(&cursor, &block, err);

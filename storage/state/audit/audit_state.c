@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The record of the audit log, and the commands that change it: the policy, pruning, and moving.
+ * Maintains the replicated audit state and applies the commands that change it: policy updates,
+ * pruning, and moving entries to backup targets.
  */
 #include <string.h>
 
@@ -14,10 +15,10 @@
 
 /* Moved entries expire in groups, each of which spans this fraction of the retention. */
 #define MOVED_GROUPS 128
-/* If nothing expires for a long time, the last group grows instead of the record. */
+/* If nothing expires for a long time, the last group grows instead of the state. */
 #define MOVED_GROUPS_MAX ((size_t)2 * MOVED_GROUPS)
 
-/* ---- The record ---- */
+/* ---- The audit state ---- */
 
 int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                          struct sr_err *err)
@@ -31,7 +32,7 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
         system_record->cached[SR_AUDIT_RESTORED] = state->cluster_id != store->options.cluster_id;
     }
     sr_audit_state_free(state);
-    return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
+    return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "audit state: malformed");
 }
 
 static Strongroom__V1__AuditState *unpack(const struct sr_system_record *system_record)
@@ -138,7 +139,8 @@ void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__Audit
     sr_audit_state_free(state);
 }
 
-/* Add @more to @policy, which has room for all prefixes that it may have. False: too much. */
+/* Merges @more into @policy, which has capacity for the maximum number of prefixes. Returns false
+ * if a limit is exceeded. */
 static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__AuditPolicy *more)
 {
     if (!more->enabled) {
@@ -182,7 +184,7 @@ static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
     sr_audit_describe(&audit->description, &policy.base);
     next.policy = &policy;
     next.policy_epoch = next.epoch + 1;
-    next.expired = 0; /* it was judged by another retention */
+    next.expired = 0; /* it was computed for a different retention */
     return install(store, next, err);
 }
 
@@ -191,27 +193,27 @@ static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
 static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNING_BYTES])
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_CATALOG];
-    Strongroom__BackupCatalog *state =
+    Strongroom__BackupCatalog *catalog =
         system_record == NULL
             ? NULL
             : strongroom__backup_catalog__unpack(NULL, system_record->size, system_record->packed);
-    bool matches = state != NULL &&
-                   sr_bytes_equal((struct sr_bytes){state->public_key.data, state->public_key.len},
-                                  (struct sr_bytes){key, SR_SIGNING_BYTES});
-    strongroom__backup_catalog__free_unpacked(state, NULL);
+    bool matches = catalog != NULL && sr_bytes_equal((struct sr_bytes){catalog->public_key.data,
+                                                                       catalog->public_key.len},
+                                                     (struct sr_bytes){key, SR_SIGNING_BYTES});
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return matches;
 }
 
 static bool is_single_member(const struct sr_store *store)
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    Strongroom__Membership *state =
+    Strongroom__Membership *membership =
         system_record == NULL
             ? NULL
             : strongroom__membership__unpack(NULL, system_record->size, system_record->packed);
-    bool matches = state != NULL && state->n_members == 1;
-    strongroom__membership__free_unpacked(state, NULL);
-    return matches;
+    bool is_single = membership != NULL && membership->n_members == 1;
+    strongroom__membership__free_unpacked(membership, NULL);
+    return is_single;
 }
 
 static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link, bool *ret,
@@ -247,8 +249,8 @@ static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_
                           (struct sr_bytes){link->hash, sizeof(link->hash)});
 }
 
-/* One wrong clock must not wipe out the log. So the first member only says what has expired, and a
- * second one prunes. */
+/* One wrong clock must not wipe out the log, so the first member only reports what has expired, and
+ * a second one prunes. */
 static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
                  const Strongroom__V1__AuditPrune *requested,
                  const struct sr_audit_prune_record *prune_record, struct sr_err *err)
@@ -305,9 +307,10 @@ static int move(struct sr_store *store, Strongroom__V1__AuditState next,
     return install(store, next, err);
 }
 
-/* Prune or move. A mark that is invalid or outdated changes nothing. */
-static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditState *state,
-                      const Strongroom__V1__AuditPrune *requested, bool is_move, struct sr_err *err)
+/* Prunes or moves entries. An invalid or outdated prune record changes nothing. */
+static int apply_prune_record(struct sr_store *store, const Strongroom__V1__AuditState *state,
+                              const Strongroom__V1__AuditPrune *requested, bool is_move,
+                              struct sr_err *err)
 {
     struct sr_audit_context *audit = &store->apply_context->audit;
     struct sr_audit_prune_record prune_record;
@@ -339,9 +342,9 @@ int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *
     }
     Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
     if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
-        status = apply_mark(store, state, command->prune, false, err);
+        status = apply_prune_record(store, state, command->prune, false, err);
     } else if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
-        status = apply_mark(store, state, command->move, true, err);
+        status = apply_prune_record(store, state, command->move, true, err);
     } else {
         bool extends = command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
         Strongroom__V1__AuditState next = *state;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One version of users and sessions, unpacked, with what questions need: the ranges of a user are
- * joined when somebody first asks for them, and tokens are found by a sorted list of their hashes.
+ * Holds one unpacked version of users and sessions, indexed for lookups. A user's ranges are merged
+ * on first use, and tokens are found in a sorted list of their hashes.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +15,7 @@
 #include "storage/state/auth/users.h"
 #include "storage/state/auth/users_command.h"
 
-/* The ranges of all users together. When there are more, those of other users are forgotten. */
+/* Maximum number of cached ranges for all users. Beyond it, those of other users are evicted. */
 #define RANGES_MAX 100000
 
 struct rights {
@@ -51,7 +51,7 @@ static void *unpack_system_record(struct sr_arena *arena,
     sr_arena_close(arena);
     sr_arena_init(arena, SR_APPLY_UNPACK_BYTES_MAX);
     void *record = sr_message_unpack(descriptor, arena, packed.data, packed.size, NULL);
-    sr_check(record != NULL); /* it was checked when the part was taken over */
+    sr_check(record != NULL); /* validated when the system record was installed */
     return record;
 }
 
@@ -89,7 +89,7 @@ static int compare_tokens(const void *a, const void *b)
                   SR_SESSION_TOKEN_BYTES);
 }
 
-/* Sessions that were there before keep the date of their last use. Both lists are sorted. */
+/* Carries the last-use time of existing sessions over. Both lists are sorted. */
 static void preserve_last_used(struct sr_user_session *sessions, size_t count,
                                const struct sr_user_session *before, size_t before_count)
 {
@@ -190,7 +190,7 @@ bool sr_access_refresh(struct sr_access *access, struct sr_store *store)
     return changed;
 }
 
-/* ---- Who ---- */
+/* ---- Users and sessions ---- */
 
 const Strongroom__AuthState *sr_access_auth_state(const struct sr_access *access)
 {
@@ -274,7 +274,7 @@ bool sr_access_is_root(const struct sr_access *access, const char *user)
     return sr_access_has_role(access, user, SR_ROOT);
 }
 
-/* ---- What ---- */
+/* ---- Permissions ---- */
 
 static struct sr_bytes bytes_of(ProtobufCBinaryData data)
 {

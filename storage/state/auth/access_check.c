@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which permissions a request needs: the table of docs/operations/users.md. Requests need not be
- * valid yet. What they lack, the checks of arguments refuse later.
+ * Checks the permissions that a request needs, as listed in docs/operations/users.md. Requests need
+ * not be valid yet; argument validation rejects incomplete ones later.
  */
 #include "proto/limits.h"
 #include "storage/state/auth/users.h"
@@ -52,12 +52,12 @@ static bool permits_op(struct sr_access *access, const char *user,
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         return sr_access_permits_txn(access, user, op->request_txn);
     default:
-        return true; /* there is nothing in it */
+        return true; /* an empty operation */
     }
 }
 
-/* Recurses no deeper than messages may be nested. Both branches count: which one runs would tell
- * something of the keys that are compared. */
+/* Both branches are checked, because which one runs would leak information about the compared keys.
+ * The message nesting limit bounds the recursion. */
 bool sr_access_permits_txn(struct sr_access *access, const char *user,
                            const Etcdserverpb__TxnRequest *request)
 {
@@ -89,7 +89,7 @@ static enum sr_api_error permitted(bool is_permitted)
     return is_permitted ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
-/* Changes that a node makes on its own account, when somebody logs in. */
+/* Whether @command is one that a node proposes itself to manage logins. */
 static bool is_login(const Strongroom__AuthChange *command)
 {
     return command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
@@ -160,8 +160,7 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
         return permitted(sr_access_has_role(access, caller->user, SR_ROLE_COMPACT) ||
                          sr_access_is_root(access, caller->user));
     case STRONGROOM__COMMAND__OPERATION_LEASE:
-        return SR_API_NONE; /* any user; what it does to keys is another question (lease_access.h)
-                             */
+        return SR_API_NONE; /* any user; lease_access.h checks the attached keys */
     default:
         return permitted(sr_access_is_root(access, caller->user));
     }

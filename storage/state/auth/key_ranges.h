@@ -18,15 +18,15 @@ struct sr_key_range {
     bool is_open; /* there is no end */
 };
 
-/* All zeros at first: no keys. */
+/* A zeroed set is empty. */
 struct sr_key_ranges {
     struct sr_key_range *list; /* sorted */
     size_t count;
 };
 
-/* The range that @key, which is not empty, and @range_end name, as in etcd (struct sr_interval).
- * The end of a single key is written to @successor, which has room for @key and one byte more. For
- * a range that is only asked for, @successor may be NULL. */
+/* Returns the range of the non-empty @key and @range_end, as in etcd (struct sr_interval). The end
+ * of a single key is written to @successor, which needs @key.size + 1 bytes. @successor may be NULL
+ * for a range that is used only as a query. */
 struct sr_key_range sr_key_range_of(struct sr_bytes key, struct sr_bytes range_end,
                                     uint8_t *successor);
 /* Sort the ranges of a list and join those that overlap or touch. */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes of sessions and of the counts of wrong passwords. Dates come with the commands, from the
- * clocks of the nodes that took them. A clock may be wrong, and then it must not end everybody's
- * session. So a node that is asked decides by its own clock whether a session is over. Here a
- * session goes only a day after that, not counting a jump of the clock, or when there are too many.
+ * Applies changes to sessions and failed login counts. Timestamps come from the nodes that received
+ * the commands, and one wrong clock must not expire every session. Each node therefore checks
+ * expiry against its own clock when a token is used. Here a session is removed only a day after it
+ * expires, not counting a clock jump, or when there are too many.
  */
 #include <string.h>
 
@@ -16,7 +16,7 @@
 
 /* ---- Sessions ---- */
 
-/* End the sessions that @is_expired says. Returns whether there were any. */
+/* Removes the sessions that match @is_expired. Returns whether there were any. */
 static bool remove_sessions(Strongroom__SessionState *record,
                             bool (*is_expired)(const Strongroom__Session *session, const void *arg),
                             const void *arg)
@@ -56,7 +56,7 @@ static bool is_long_expired(const Strongroom__Session *session, const void *arg)
            age_ms > expiry_check->rules->token_max_age_ms + DAY_MS;
 }
 
-/* Make room for one more session of @user. The oldest are first. */
+/* Evicts a session if needed to add one for @user. The list is ordered oldest first. */
 static void evict_oldest_session(Strongroom__SessionState *record, const char *user)
 {
     size_t count = 0;
@@ -103,7 +103,7 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
     }
     if (!found || users->users[at]->password_revision != login->password_revision ||
         login->token_sha256.len != SR_SESSION_TOKEN_BYTES) {
-        return SR_API_AUTHENTICATION_FAILED; /* another password counts by now */
+        return SR_API_AUTHENTICATION_FAILED; /* the password has changed since it was checked */
     }
     if (is_locked(record, users->policy, login->user, wall_ms)) {
         return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
@@ -129,8 +129,8 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
     return SR_API_NONE;
 }
 
-/* Both lists are sorted by id: @uses by the node that wrote it, which may be a liar. Then some uses
- * are not found. */
+/* Both lists are sorted by ID. A faulty node may send unsorted @uses, in which case some are
+ * ignored. */
 static bool record_uses(const Strongroom__SessionState *record, const Strongroom__SessionUses *uses)
 {
     size_t at = 0;
@@ -149,7 +149,7 @@ static bool record_uses(const Strongroom__SessionState *record, const Strongroom
     return changed;
 }
 
-/* ---- Wrong passwords ---- */
+/* ---- Failed logins ---- */
 
 static bool clear_failed(Strongroom__SessionState *record, const char *user)
 {
@@ -161,8 +161,8 @@ static bool clear_failed(Strongroom__SessionState *record, const char *user)
     return found;
 }
 
-/* A lockout that is over starts a new count. While it lasts, nothing is counted: so whoever guesses
- * on does not prolong it, and makes no work. */
+/* Counts a failed login. Failures during a lockout are not counted, so continued guessing neither
+ * extends it nor causes writes. The count restarts once the lockout has expired. */
 static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *record,
                          const Strongroom__AuthState *users, char *user, uint64_t wall_ms)
 {
@@ -197,9 +197,9 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *recor
     return true;
 }
 
-/* ---- All of them ---- */
+/* ---- Dispatch ---- */
 
-/* The user whose sessions end with @command, and whose wrong passwords are forgotten. */
+/* Returns the user whose sessions and failed logins @command clears. */
 static const char *invalidated_user(const Strongroom__AuthChange *command)
 {
     switch (command->change_case) {

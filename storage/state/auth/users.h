@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Users, roles and sessions as the rest of a node sees them (proto/users.proto, decisions 0046 and
- * 0047): who may do what, whose token this is, who is locked out.
+ * Gives the rest of a node read access to users, roles, and sessions (proto/users.proto, decisions
+ * 0046 and 0047): permissions, token lookup, and lockouts.
  *
- * A struct sr_access answers from one version of the two replicated parts. It belongs to one
- * thread, which lets it catch up before it asks. That costs two atomic reads when nothing has
- * changed.
+ * A struct sr_access caches one version of the two system records. It belongs to one thread, which
+ * refreshes it before each query. That costs two atomic reads when nothing has changed.
  */
 #ifndef SR_STORAGE_STATE_AUTH_USERS_H
 #define SR_STORAGE_STATE_AUTH_USERS_H
@@ -26,8 +25,8 @@ struct sr_system_record;
 enum sr_right { SR_RIGHT_READ, SR_RIGHT_WRITE };
 
 struct sr_access *sr_access_new(void);
-void sr_access_free(struct sr_access *access); /* NULL is fine */
-/* Take over what @store has published. Returns whether users, roles or permissions have changed. */
+void sr_access_free(struct sr_access *access); /* accepts NULL */
+/* Loads what @store has published. Returns whether users, roles, or permissions have changed. */
 bool sr_access_refresh(struct sr_access *access, struct sr_store *store);
 /* The same with these versions. They may be NULL, and must be valid. */
 bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
@@ -35,7 +34,7 @@ bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
 
 /* What the functions below return is valid until the next call of the two above. */
 
-/* The whole record. It is empty before there are users, and its revision is 1. */
+/* Returns the entire auth state. Before there are users, it is empty and has revision 1. */
 const Strongroom__AuthState *sr_access_auth_state(const struct sr_access *access);
 /* NULL: there is none. */
 const Strongroom__User *sr_access_user(const struct sr_access *access, const char *name);
@@ -43,8 +42,8 @@ const Strongroom__Role *sr_access_role(const struct sr_access *access, const cha
 
 struct sr_user_session {
     const Strongroom__Session *record;
-    /* When the token was last used, as far as the owner of the struct sr_access knows, who writes
-     * this. It survives while the record has an earlier date. */
+    /* The token's last use as known to the owner of the struct sr_access, which updates it. It is
+     * kept across refreshes while the replicated time is earlier. */
     uint64_t used_ms;
 };
 /* The session of the token with this hash. NULL: there is none. */
@@ -55,7 +54,7 @@ const struct sr_user_session *sr_access_sessions(const struct sr_access *access,
 bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b);
 /* Whether the last login of @user has failed. */
 bool sr_access_has_failed(const struct sr_access *access, const char *user);
-/* Whether @user was locked out at @now_ms, a date. */
+/* Whether @user is locked out at wall time @now_ms. */
 bool sr_access_is_locked(const struct sr_access *access, const char *user, uint64_t now_ms);
 
 /* The role that permits Compact. Only its name counts; it needs no permissions on keys. */
@@ -69,7 +68,7 @@ bool sr_access_is_root(const struct sr_access *access, const char *user);
  * permissions of the user count together. An empty @key is the first one. */
 bool sr_access_permits(struct sr_access *access, const char *user, enum sr_right right,
                        struct sr_bytes key, struct sr_bytes range_end);
-/* Whether @user may do all that the request asks for, in either branch of a transaction. */
+/* Whether @user has all permissions that the request needs, in both branches of a transaction. */
 bool sr_access_permits_range(struct sr_access *access, const char *user,
                              const Etcdserverpb__RangeRequest *request);
 bool sr_access_permits_put(struct sr_access *access, const char *user,
@@ -79,11 +78,11 @@ bool sr_access_permits_delete(struct sr_access *access, const char *user,
 bool sr_access_permits_txn(struct sr_access *access, const char *user,
                            const Etcdserverpb__TxnRequest *request);
 
-/* Why @caller, who was somebody once, is nobody any more. */
+/* Returns SR_API_NONE if the previously authenticated @caller is still valid, or else the error. */
 enum sr_api_error sr_access_identify(const struct sr_access *access,
                                      const Strongroom__Caller *caller);
-/* Why @caller may not have @command applied, by what @access knows. SR_API_NONE: it may. Commands
- * without a caller are a node's own. */
+/* Returns SR_API_NONE if the caller of @command may have it applied, or else the error. Commands
+ * without a caller originate from a node itself. */
 enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom__Command *command);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes of users, roles and permissions. The checks and their order are etcd's.
+ * Applies changes to users, roles, and permissions, with etcd's checks in etcd's order.
  */
 #include "storage/state/auth/users_command.h"
 
@@ -178,7 +178,7 @@ static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__AuthState 
     return SR_API_NONE;
 }
 
-/* Its users lose it, too. */
+/* Also revokes the role from its users. */
 static enum sr_api_error delete_role(Strongroom__AuthState *record, const char *name,
                                      bool *ret_changed)
 {
@@ -207,7 +207,7 @@ static struct sr_bytes bytes_of(ProtobufCBinaryData data)
     return (struct sr_bytes){data.data, data.len};
 }
 
-/* The place of the permission for exactly this interval, or where it belongs. */
+/* Returns the position of the permission for exactly this interval, or where to insert it. */
 static size_t find_permission(const Strongroom__Role *role, struct sr_bytes key,
                               struct sr_bytes range_end, bool *ret_found)
 {
@@ -277,7 +277,7 @@ revoke_permission(const Strongroom__AuthState *record,
     return SR_API_NONE;
 }
 
-/* ---- All of them ---- */
+/* ---- Dispatch ---- */
 
 bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b)
 {
@@ -356,7 +356,7 @@ static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState 
     case STRONGROOM__AUTH_CHANGE__CHANGE_POLICY:
         return set_rules(arena, record, command->policy, ret_changed);
     default:
-        return SR_API_NONE; /* a matter of the sessions */
+        return SR_API_NONE; /* affects only the sessions */
     }
 }
 

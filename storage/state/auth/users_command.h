@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What one command makes of the users and of the sessions. Pure functions: they work on records
- * that were unpacked into an arena, change them in place, and take more memory from there.
+ * Computes the effect of one command on users and sessions. These pure functions modify, in place,
+ * states that were unpacked into an arena, and allocate from that arena.
  */
 #ifndef SR_STORAGE_STATE_AUTH_USERS_COMMAND_H
 #define SR_STORAGE_STATE_AUTH_USERS_COMMAND_H
@@ -13,21 +13,19 @@
 #include "proto/api_error.h"
 #include "proto/users.pb-c.h"
 
-/* Change @record as @command says. *ret_changed: whether anything has changed; only then epoch and
- * revision may have. Returns the error for the client, as etcd does, and then nothing has changed.
- */
+/* Applies @command to @record. *ret_changed reports whether anything changed; only then can epoch
+ * and revision advance. Returns the same client error as etcd, in which case nothing has
+ * changed. */
 enum sr_api_error sr_users_execute(struct sr_arena *arena, Strongroom__AuthState *record,
                                    const Strongroom__AuthChange *command, bool *ret_changed);
 
-/* The same for the sessions. @users is the record after @command, @wall_ms the date of the
- * command. */
+/* The same for sessions. @users is the state after @command, and @wall_ms is its timestamp. */
 enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__SessionState *record,
                                       const Strongroom__AuthState *users,
                                       const Strongroom__AuthChange *command, uint64_t wall_ms,
                                       bool *ret_changed);
 
-/* The place of @name among the users or roles of @record, or where it belongs. *ret_found: it is
- * there. */
+/* Returns the position of @name among the users or roles of @record, or where to insert it. */
 size_t sr_users_find(const Strongroom__AuthState *record, const char *name, bool *ret_found);
 size_t sr_users_find_role(const Strongroom__AuthState *record, const char *name, bool *ret_found);
 /* The same in a sorted list of names. */

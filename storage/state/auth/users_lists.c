@@ -11,7 +11,7 @@ void *sr_users_insert(struct sr_arena *arena, void *list, size_t count, size_t a
 {
     const void **to = sr_arena_alloc(arena, (count + 1) * sizeof(void *));
     void *const *from = list;
-    sr_check(to != NULL); /* the arena has room for many times what a record may take */
+    sr_check(to != NULL); /* the arena is many times larger than the state's limit */
     for (size_t i = 0; i < count; i++) {
         to[i + (i >= at)] = from[i];
     }

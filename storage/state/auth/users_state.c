@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies changes of users and sessions. The part with the users goes into backups, that with the
- * sessions does not: who restores a cluster logs in again.
+ * Applies changes to users and sessions. Users are included in backups but sessions are not, so
+ * clients must log in again after a restore.
  */
 #include "storage/state/auth/users_state.h"
 
@@ -12,8 +12,8 @@
 #include "proto/message.h"
 #include "storage/state/auth/users_command.h"
 
-/* Unpack the record of @system_record into @arena. NULL: it is no such record. Without a part, the
- * record is empty. */
+/* Unpacks @system_record into @arena; NULL yields an empty state. Returns NULL if it is
+ * malformed. */
 static void *unpack_record(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
                            const struct sr_system_record *system_record)
 {
@@ -61,7 +61,7 @@ int sr_users_state_check(const struct sr_store *store, struct sr_system_record *
         unpack_record(&arena, &strongroom__auth_state__descriptor, system_record);
     int status = SR_OK;
     if (record == NULL || !is_users_record(record)) {
-        status = sr_err_set(err, SR_CORRUPT, "the record of users and roles: malformed");
+        status = sr_err_set(err, SR_CORRUPT, "auth state: malformed");
     } else {
         system_record->epoch = record->epoch;
         system_record->cached[SR_USERS_ENABLED] = (unsigned)record->enabled;
@@ -80,7 +80,7 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
         unpack_record(&arena, &strongroom__session_state__descriptor, system_record);
     int status = SR_OK;
     if (record == NULL || !is_sessions_record(record)) {
-        status = sr_err_set(err, SR_CORRUPT, "the record of sessions: malformed");
+        status = sr_err_set(err, SR_CORRUPT, "session state: malformed");
     } else {
         system_record->epoch = record->epoch;
     }
@@ -113,7 +113,7 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
     bool users_changed = false;
     bool sessions_changed = false;
     int status = SR_OK;
-    sr_check(users != NULL && sessions != NULL); /* they were checked when they were taken over */
+    sr_check(users != NULL && sessions != NULL); /* validated when they were installed */
     *ret_error = sr_users_execute(arena, users, command, &users_changed);
     if (*ret_error == SR_API_NONE && users_changed &&
         protobuf_c_message_get_packed_size(&users->base) > SR_USERS_BYTES_MAX) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Users and sessions as two replicated parts (storage/mvcc/system_record.h): how commands change
- * them.
+ * Maintains users and sessions as two system records (storage/mvcc/system_record.h).
  */
 #ifndef SR_STORAGE_STATE_AUTH_USERS_STATE_H
 #define SR_STORAGE_STATE_AUTH_USERS_STATE_H
@@ -10,13 +9,13 @@
 #include "storage/state/auth/users.h"
 #include "storage/state/kv/revision.h"
 
-/* For their rows. */
+/* See struct sr_system_record_type. */
 int sr_users_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                          struct sr_err *err);
 int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                             struct sr_err *err);
 
-/* Whether authentication is on: a fact that the part with the users keeps ready. */
+/* Cached field of the users' system record: whether authentication is enabled. */
 enum { SR_USERS_ENABLED };
 
 /* Apply thread: execute @command of a command with the date @wall_ms, which belongs to the entry

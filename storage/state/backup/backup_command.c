@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Claims, and the backups that are made under them. A claim is one member's right to send
- * backups of one kind to one target.
+ * Applies commands for claims and the backups made under them. A claim is one member's exclusive
+ * right to upload backups of one kind to one target.
  *
- *   claim ──► claimed ──renew──► claimed ──complete──► chain, entry    fail ──► chain
- *                 └──── claim that replaces (number, renewals) ────► claimed by another
+ *    claim ──► claimed ──renew──► claimed ──complete──► chain, entry    fail ──► chain
+ *                  └──── claim that replaces (number, renewals) ────► claimed by another
  *
- * When another member takes a claim over, the old claim is gone. If the first member then reports
- * complete or fail, that is too late and changes nothing.
+ * When another member takes over a claim, a later completion or failure from the previous holder
+ * changes nothing.
  */
 #include "storage/state/backup/backup_command.h"
 
@@ -18,7 +18,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/catalog_builder.h"
 
-/* ---- What may be said ---- */
+/* ---- Validation ---- */
 
 static bool is_valid_target(const char *name)
 {
@@ -66,7 +66,7 @@ static void drop_claim(struct sr_catalog_builder *builder, size_t at)
             (builder->catalog.n_claim - at) * sizeof(builder->claims[0]));
 }
 
-/* Whether @target would be one target more than the record may have. */
+/* Whether adding @target would exceed the catalog's target limit. */
 static bool exceeds_target_limit(const struct sr_catalog_builder *builder, const char *target)
 {
     size_t targets = 0;
@@ -120,7 +120,7 @@ static void fill_claim(struct sr_catalog_builder *builder,
 static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at,
                                    const Strongroom__BackupClaimChange *request)
 {
-    static const char reason[] = "the member that shipped went away";
+    static const char reason[] = "the member running the backup stopped renewing its claim";
     const Strongroom__BackupClaim *before = builder->claims[at];
     if (before->member_id == request->member_id && before->token == request->token) {
         return SR_API_NONE; /* the same proposal, repeated */
@@ -152,7 +152,7 @@ static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
         return take_over(builder, at, request);
     }
     if (request->replaces_number != 0) {
-        return SR_API_BACKUP_CLAIMED; /* the claim to replace has ended meanwhile */
+        return SR_API_BACKUP_CLAIMED; /* the claim to replace no longer exists */
     }
     if (exceeds_target_limit(builder, request->target) ||
         (request->kind == SR_ARCHIVE_FULL && builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX)) {
@@ -183,7 +183,7 @@ static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
     return SR_API_NONE;
 }
 
-/* Set the place of a chain. Only before its first backup: later the place never changes. */
+/* Sets the prefix of a chain. This is allowed only before its first backup. */
 static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
                                       const Strongroom__BackupSetPrefix *prefix)
 {
@@ -235,9 +235,10 @@ static void add_entry(struct sr_catalog_builder *builder,
     builder->catalog.n_entry++;
 }
 
-/* Remember since when backups are sealed for the current recovery keys. Whoever has only these keys
- * needs a snapshot from keys_since or later: the changes after an older one are partly sealed for
- * the old keys. If no keys were known before, they are taken to be the same. */
+/* Records since when backups are encrypted for the current recovery keys. A restore with only these
+ * keys needs a full backup from keys_since or later, because the incremental backups after an older
+ * one are partly encrypted for the old keys. If no keys were known before, they are assumed to be
+ * the same. */
 static void record_recovery_keys(Strongroom__BackupChain *chain, const ProtobufCBinaryData *keys)
 {
     bool same = chain->keys.len == keys->len &&
@@ -283,9 +284,9 @@ static bool is_valid_completion(const Strongroom__BackupComplete *completion)
            (completion->keys.len == 0 || completion->keys.len == SR_KEY_ID_BYTES);
 }
 
-/* Whether the chain already contains @completion. Then a member has repeated its proposal, as it
- * did not hear of the first result. With go_on the claim still exists, but it has moved on to the
- * next sequence, which is not the one of @completion. */
+/* Whether the chain already contains @completion, because a member missed the result and proposed
+ * it again. With keep_claim the claim still exists, but has advanced past the sequence of
+ * @completion. */
 static bool is_duplicate(const Strongroom__BackupChain *chain,
                          const Strongroom__BackupComplete *completion)
 {
@@ -347,7 +348,7 @@ static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
     return SR_API_NONE;
 }
 
-/* ---- All of it ---- */
+/* ---- Dispatch ---- */
 
 static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
                                           const Strongroom__BackupChange *command)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A member was removed, and its disk has the archive secret; or its time is up. What is backed up
- * from now on is sealed and signed with another one (decision 0041). Of those before, the public
- * halves stay known.
+ * Rotates the backup secret when it is due, or when a member is removed, since that member's disk
+ * still holds it (decision 0041). Later backups are encrypted and signed with the new secret. The
+ * catalog keeps the public halves of retired secrets.
  */
 #include <string.h>
 
@@ -12,10 +12,10 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/catalog_builder.h"
 
-/* The record that follows, in the making: what differs has a place of its own. */
+/* The next catalog under construction, with storage for the fields that change. */
 struct next {
     Strongroom__BackupCatalog catalog;
-    Strongroom__BackupRetiredKey retired; /* which is the newest former one now */
+    Strongroom__BackupRetiredKey retired; /* the key being retired */
     Strongroom__BackupRetiredKey *previous[SR_BACKUP_RETIRED_KEYS_MAX];
     Strongroom__BackupChain chain[SR_BACKUP_CHAINS_MAX];
     Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
@@ -31,7 +31,7 @@ static ProtobufCBinaryData copy(uint8_t *to, const uint8_t *from, size_t size)
     return (ProtobufCBinaryData){size, to};
 }
 
-/* The oldest goes when there is no room. */
+/* Drops the oldest retired key if the list is full. */
 static void retire_current_key(struct next *next, const Strongroom__BackupCatalog *catalog,
                                const uint8_t signature[SR_SIGNATURE_BYTES])
 {
@@ -81,10 +81,10 @@ enum sr_api_error sr_backup_rotate_secret(const Strongroom__BackupCatalog *catal
     if (rotation->removed == 0
             ? memcmp(rotation->replaces_key.data, catalog->public_key.data, SR_SIGNING_BYTES) != 0
             : catalog->rotated_for == rotation->removed) {
-        return SR_API_NONE; /* by another leader */
+        return SR_API_NONE; /* already rotated by another leader */
     }
     if (sr_backup_is_own_signer(catalog, secret->public_key)) {
-        return SR_API_BACKUP_INVALID; /* who was removed has it */
+        return SR_API_BACKUP_INVALID; /* a removed member may have this secret */
     }
     retire_current_key(&next, catalog, signature);
     record_rotation(&next, catalog);

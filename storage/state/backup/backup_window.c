@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tells which revisions and times a target can be restored to. A restore must be able to keep this
- * promise (storage/backup/restore/plan_clock.c).
+ * Computes the revisions and times to which a target can be restored. A restore must be able to
+ * reach all of them (storage/backup/restore/plan_clock.c).
  *
- * Revisions are simple: a snapshot, and the changes that follow it without a gap. Times are harder,
- * as they come from the clocks of different members. A restore trusts the time of a snapshot unless
- * earlier changes contradict it. Then it may start with the snapshot before, and it gets stuck if
- * there is a gap between the two. So the catalogue remembers when clocks last contradicted each
- * other.
+ * The revisions are those of a full backup and the incremental backups that follow it without a
+ * gap. Times are harder, because they come from the clocks of different members. A restore trusts
+ * the time of a full backup unless earlier incremental backups contradict it. It may then start
+ * from the previous full backup, and fails if there is a gap between the two. The catalog therefore
+ * records the last clock conflict.
  */
 #include <string.h>
 
@@ -21,7 +21,7 @@
  * limit. */
 #define CLOCK_SKEW_MAX_MS UINT64_C(2000)
 
-/* When a restore takes the content of @entry to be written, as sr_plan_time does. */
+/* Returns the time that a restore assumes for the content of @entry, as sr_plan_time does. */
 static uint64_t time_of(const Strongroom__BackupEntry *entry)
 {
     return entry->newest_change_ms > 0 ? entry->newest_change_ms : entry->finished_ms;
@@ -72,7 +72,7 @@ void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
 
 /* ---- The window ---- */
 
-/* Whether changes continue @entry without a gap: it lies between the first and the last of them. */
+/* Whether incremental backups continue @entry without a gap: its revision is within their span. */
 static bool has_incrementals(const Strongroom__BackupChain *incremental,
                              const Strongroom__BackupEntry *entry)
 {
@@ -87,9 +87,9 @@ static bool is_usable(const Strongroom__BackupEntry *entry, const char *target)
            (entry->tested_ms == 0 || entry->test_passed);
 }
 
-/* Whether a restore trusts the time of entry @at. If clocks ever contradicted each other, that
- * takes an earlier snapshot, and no contradiction since then. Otherwise the restore may take the
- * entry for a later one. */
+/* Whether a restore trusts the time of entry @at. If there ever was a clock conflict, that requires
+ * an earlier full backup with no conflict since. Otherwise the restore may mistake the entry for a
+ * later one. */
 static bool has_reliable_time(const Strongroom__BackupCatalog *catalog, size_t at)
 {
     const Strongroom__BackupEntry *entry = catalog->entry[at];
@@ -103,9 +103,9 @@ static bool has_reliable_time(const Strongroom__BackupCatalog *catalog, size_t a
     return catalog->clock_conflict_revision == 0;
 }
 
-/* A restore up to a time starts with the newest snapshot that says an earlier one. So the window
- * has to end before the time of any snapshot behind its last revision. Returns the end, at most
- * @until_ms. */
+/* Returns the end of the window, at most @until_ms. A restore to a time starts from the newest full
+ * backup with an earlier time, so the window must end before the time of any full backup beyond its
+ * last revision. */
 static uint64_t clamp_end_time(const Strongroom__BackupCatalog *catalog,
                                const struct sr_backup_window *window, uint64_t until_ms)
 {
@@ -119,10 +119,10 @@ static uint64_t clamp_end_time(const Strongroom__BackupCatalog *catalog,
     return until_ms;
 }
 
-/* Set the times of the window. It starts at the first snapshot if the time of that one is certain.
- * Otherwise it starts at the next one, as the changes between them lead there whatever the clocks
- * said. @incremental continue the first snapshot; NULL: there are none. If they go on after the
- * start, but say an earlier time, no time is certain. */
+/* Sets the times of the window. It starts at the first full backup if that one's time is reliable,
+ * and otherwise at the next, which the incremental backups reach regardless of the clocks.
+ * @incremental continues the first full backup, or is NULL. If it extends past the start but has an
+ * earlier time, no time is reliable. */
 static void set_times(const Strongroom__BackupCatalog *catalog, size_t first,
                       const Strongroom__BackupChain *incremental, struct sr_backup_window *window)
 {

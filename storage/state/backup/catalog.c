@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps the backup catalogue and the archive secret together. The record holds a digest of the
- * secret, so the state hash covers the secret without showing it.
+ * Stores the backup catalog together with the backup secret. The catalog holds a digest of the
+ * secret, so the state hash covers the secret without revealing it.
  */
 #include "storage/state/backup/catalog.h"
 
@@ -16,9 +16,9 @@
 
 #define HASH_LABEL "strongroom archive secret"
 
-/* ---- One record ---- */
+/* ---- Validation ---- */
 
-/* The digest of the secret, which the record and so the state hash contain. */
+/* Computes the digest of the secret that the catalog stores. */
 static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], struct sr_err *err)
 {
     uint8_t message[sizeof(HASH_LABEL) + SR_BACKUP_SECRET_BYTES];
@@ -42,7 +42,7 @@ static int check_secret(const Strongroom__BackupCatalog *catalog,
     uint8_t digest[SR_SHA256_BYTES];
     int status = secret_digest((struct sr_bytes){secret->bytes, secret->size}, digest, err);
     if (status == SR_OK && memcmp(digest, catalog->secret_sha256.data, sizeof(digest)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "archive secret: not that of the record");
+        return sr_err_set(err, SR_CORRUPT, "backup secret does not match the backup catalog");
     }
     return status;
 }
@@ -58,7 +58,7 @@ int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_recor
     }
     int status = catalog != NULL && sr_backup_catalog_is_valid(catalog)
                      ? check_secret(catalog, system_record->secret, err)
-                     : sr_err_set(err, SR_CORRUPT, "off-site record: malformed");
+                     : sr_err_set(err, SR_CORRUPT, "backup catalog: malformed");
     if (status == SR_OK) {
         system_record->epoch = catalog->epoch;
     }
@@ -66,8 +66,8 @@ int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_recor
     return status;
 }
 
-/* Backup jobs call sr_store_keep_after only once they run. Until then, keep everything that the
- * record shows as not yet backed up. */
+/* Backup jobs call sr_store_keep_after only once they run. Until then, retain everything that the
+ * catalog shows as not yet backed up. */
 void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record)
 {
     Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
@@ -79,7 +79,7 @@ void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_rec
 
 /* ---- Apply ---- */
 
-/* Store the new record and add it to the state hash. Takes over the reference @secret. */
+/* Stores the new catalog and adds it to the state hash. Takes ownership of @secret. */
 static int install_catalog(struct sr_store *store, struct sr_statehash *hash,
                            struct sr_bytes packed, struct sr_system_record_secret *secret,
                            struct sr_err *err)
@@ -90,7 +90,7 @@ static int install_catalog(struct sr_store *store, struct sr_statehash *hash,
     return sr_system_record_install(store, hash, SR_SYSTEM_CATALOG, next, err);
 }
 
-/* Create the first record, with the secret of an Init. */
+/* Creates the first catalog, with the secret of an Init. */
 static int create_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
                           struct sr_err *err)
 {
@@ -151,10 +151,10 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
         (status = sr_backup_secret_unpack(packed.data, &secret, err)) == SR_OK &&
         (status = sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
                                          secret->public_key, signature, err)) ==
-            SR_OK) { /* it begins with the seed */
+            SR_OK) { /* the secret starts with the seed */
         Strongroom__BackupCatalog *catalog =
             unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
-        sr_check(catalog != NULL); /* as below */
+        sr_check(catalog != NULL); /* validated when it was installed */
         *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
         strongroom__backup_catalog__free_unpacked(catalog, NULL);
     }
@@ -180,7 +180,7 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
         return SR_OK;
     }
     Strongroom__BackupCatalog *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
-    sr_check(before != NULL); /* it was unpacked, or packed, when it was taken over */
+    sr_check(before != NULL); /* validated when it was installed */
     *ret_error = command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME
                      ? sr_backup_set_secret_time(before, command->set_secret_time, &packed)
                      : sr_backup_execute(before, command, &packed);
@@ -221,7 +221,7 @@ int sr_store_catalog(struct sr_store *store, Strongroom__BackupCatalog **ret, st
     Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
     sr_system_record_unref(system_record);
     if (catalog == NULL) {
-        return sr_err_set(err, SR_CORRUPT, "off-site record: malformed in memory");
+        return sr_err_set(err, SR_CORRUPT, "backup catalog: corrupt in memory");
     }
     *ret = catalog;
     return SR_OK;
@@ -232,7 +232,7 @@ int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret
 {
     struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
     if (system_record == NULL) {
-        return sr_err_set(err, SR_NOT_FOUND, "the cluster has no archive secret yet");
+        return sr_err_set(err, SR_NOT_FOUND, "the cluster has no backup secret yet");
     }
     int status = sr_backup_secret_unpack(system_record->secret->bytes, ret, err);
     sr_system_record_unref(system_record);

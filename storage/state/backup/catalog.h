@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The backup catalogue as a replicated part (storage/mvcc/system_record.h): how commands create and
- * change it. The part's secret is the archive secret.
+ * Maintains the backup catalog as a system record (storage/mvcc/system_record.h), whose secret is
+ * the backup secret.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_CATALOG_H
 #define SR_STORAGE_STATE_BACKUP_CATALOG_H
@@ -10,7 +10,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/kv/revision.h"
 
-/* For its row. */
+/* See struct sr_system_record_type. */
 int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record,
                             struct sr_err *err);
 void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record);

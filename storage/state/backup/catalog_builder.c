@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Starting a draft, and finding positions in its lists. The lists are sorted by target, then by
- * kind or by sequence.
+ * Initializes a catalog builder and finds positions in its lists, which are sorted by target, then
+ * by kind or sequence.
  */
 #include "storage/state/backup/catalog_builder.h"
 

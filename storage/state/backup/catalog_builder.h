@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A draft of the next backup catalogue. It points into the current record and into the change. Only
- * what differs has a struct of its own in the draft. The draft lives until it is packed. Only for
- * use inside storage/; no function here can fail.
+ * Builds the next backup catalog. The builder points into the current catalog and the command,
+ * copies only what changes, and lives until it is packed. For use inside storage/ only; no function
+ * here can fail.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_CATALOG_BUILDER_H
 #define SR_STORAGE_STATE_BACKUP_CATALOG_BUILDER_H
@@ -41,18 +41,18 @@ size_t sr_backup_chain_position(const struct sr_catalog_builder *builder, const 
                                 uint32_t kind);
 size_t sr_backup_entry_position(const struct sr_catalog_builder *builder, const char *target,
                                 uint64_t sequence);
-/* Copy the chain of @target and @kind to draft->chain, where it can be changed. False: there is
- * none. */
+/* Copies the chain of @target and @kind to builder->chain for editing. Returns false if absent. */
 bool sr_backup_edit_chain(struct sr_catalog_builder *builder, const char *target, uint32_t kind);
-/* A copy of @reason. If it is too long, it is cut between two characters. */
+/* Copies @reason, truncated at a character boundary if it is too long. */
 char *sr_backup_copy_reason(struct sr_catalog_builder *builder, const char *reason);
 
-/* If the times in @completion contradict those of earlier backups, remember that (backup_window.c).
- * @builder must already have the claim, but not yet the results of @completion. */
+/* Records a clock conflict if the times in @completion contradict earlier backups
+ * (backup_window.c). @builder must already have the claim, but not yet the results of
+ * @completion. */
 void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
                               const Strongroom__BackupComplete *completion);
 
-/* Changes of the catalogue (catalog_entries.c). */
+/* Commands on catalog entries (catalog_entries.c). */
 enum sr_api_error sr_backup_prune(struct sr_catalog_builder *builder,
                                   const Strongroom__BackupPrune *prune);
 enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes to the catalogue of backups: entries are pruned, proven by a restore test, reported
- * missing, or forgotten with their target.
+ * Applies commands on catalog entries: pruning, restore test results, missing backups, and target
+ * removal.
  */
 #include <string.h>
 
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/catalog_builder.h"
 
-/* The newest proven snapshot of @target, which must survive for a disaster. 0: there is none. */
+/* Returns the sequence of the newest tested full backup of @target, which must be kept for disaster
+ * recovery; 0 if there is none. */
 static uint64_t last_tested(const struct sr_catalog_builder *builder, const char *target)
 {
     uint64_t sequence = 0;
@@ -139,8 +140,7 @@ enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
     return SR_API_NONE;
 }
 
-/* The sequence numbers of a forgotten target are never used again, as its objects may still
- * exist. */
+/* The sequence numbers of a removed target are never reused, since its objects may still exist. */
 enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
                                           const Strongroom__BackupRemoveTarget *removal)
 {
@@ -166,7 +166,7 @@ enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
             builder->entries[entries++] = builder->entries[i];
         }
     }
-    if (chains == catalog->n_chain) { /* claims and entries have one */
+    if (chains == catalog->n_chain) { /* every claim and entry has a chain */
         return SR_API_BACKUP_NOT_FOUND;
     }
     catalog->n_claim = claims;

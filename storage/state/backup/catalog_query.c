@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks backup catalogues and answers questions about them. These functions only read the record
- * that the caller gives them.
+ * Validates and queries backup catalogs. These functions only read the catalog passed to them.
  */
 #include <string.h>
 
@@ -11,7 +10,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/catalog_builder.h"
 
-/* ---- Bounds ---- */
+/* ---- Validation ---- */
 
 static bool chains_are_valid(const Strongroom__BackupCatalog *catalog)
 {
@@ -78,7 +77,7 @@ bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
            chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog);
 }
 
-/* ---- Looking things up ---- */
+/* ---- Queries ---- */
 
 const Strongroom__BackupClaim *sr_backup_claim(const Strongroom__BackupCatalog *catalog,
                                                const char *target, uint32_t kind)
@@ -185,10 +184,10 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
 }
 
 uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
-                               bool with_changes)
+                               bool with_incrementals)
 {
     const Strongroom__BackupChain *incremental =
-        with_changes ? sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL) : NULL;
+        with_incrementals ? sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL) : NULL;
     return sr_backup_audit_since(catalog, target,
                                  incremental == NULL ? 0 : incremental->until_revision);
 }

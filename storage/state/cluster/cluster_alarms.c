@@ -41,7 +41,7 @@ enum sr_api_error sr_cluster_raise_alarm(struct sr_membership_builder *builder,
     if (find_alarm(&builder->membership, alarm) < builder->membership.n_alarms) {
         return SR_API_NONE;
     }
-    sr_check(builder->membership.n_alarms < SR_ALARMS_MAX); /* each is there only once */
+    sr_check(builder->membership.n_alarms < SR_ALARMS_MAX); /* there are no duplicates */
     builder->alarm = *alarm;
     if (builder->alarm.index == 0) {
         builder->alarm.index = builder->index;

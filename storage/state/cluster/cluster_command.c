@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The next record starts as a draft (membership_builder.h). This file changes the members in it;
- * cluster_alarms.c changes the alarms.
+ * Applies member and alarm commands to a builder of the next membership.
  */
 #include "storage/state/cluster/cluster_command.h"
 
@@ -12,7 +11,7 @@
 #include "proto/member.h"
 #include "storage/state/cluster/membership_builder.h"
 
-/* ---- Looking ---- */
+/* ---- Lookups ---- */
 
 static size_t find_member(const Strongroom__Membership *membership, uint64_t id)
 {
@@ -40,7 +39,7 @@ static bool is_removed(const Strongroom__Membership *membership, uint64_t id)
     return false;
 }
 
-/* Whether a member other than @id has this name or address. An empty name belongs to nobody. */
+/* Whether a member other than @id has this name or address. An empty name never matches. */
 static bool has_name(const Strongroom__Membership *membership, uint64_t id, const char *name)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
@@ -74,7 +73,7 @@ static size_t count_voters(const Strongroom__Membership *membership)
 
 /* ---- Members ---- */
 
-/* Copy the member @id to draft->member, where it can be changed. */
+/* Copies the member @id to builder->member for editing. */
 static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
 {
     size_t at = find_member(&builder->membership, id);
@@ -100,7 +99,8 @@ static void insert_member(struct sr_membership_builder *builder,
     builder->changed = true;
 }
 
-/* Whether @init can be the first record: members sorted by id, no two alike, at least one voter. */
+/* Whether @init can be the first membership: unique members sorted by ID, and at least one
+ * voter. */
 static bool is_valid_initial(const Strongroom__Membership *init)
 {
     if (init->n_members > SR_MEMBERS_MAX || init->n_removed > 0 || init->n_alarms > 0 ||
@@ -263,8 +263,8 @@ static bool same_urls(const Strongroom__MemberInfo *a, const Strongroom__MemberI
     return true;
 }
 
-/* Whether @reported speaks for another data directory than the member's. Such a directory does not
- * know what the member has promised to Raft. */
+/* Whether @reported comes from a different data directory than the member's. Such a directory lacks
+ * the member's Raft votes and acknowledged entries. */
 static bool is_other_directory(const Strongroom__MemberInfo *member,
                                const Strongroom__MemberInfo *reported)
 {
@@ -272,8 +272,8 @@ static bool is_other_directory(const Strongroom__MemberInfo *member,
            member->incarnation != reported->incarnation;
 }
 
-/* Take over what a node says about itself. Its name never changes, as its certificate has the same
- * name. */
+/* Applies the attributes that a node reports about itself. Its name never changes, because its
+ * certificate has the same name. */
 static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
                                           const Strongroom__MemberInfo *reported)
 {
@@ -316,8 +316,8 @@ static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__Member
            memcmp(a->token_hash.data, b->token_hash.data, a->token_hash.len) == 0;
 }
 
-/* A node takes the place of an added member; only one can. Until it has published itself, it may
- * repeat this request, as the answer may have been lost. */
+/* Assigns the slot of an added member to one joining node. Until that node has published itself, it
+ * may repeat the request, in case the response was lost. */
 static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
                                      const Strongroom__MemberInfo *reported)
 {
@@ -335,7 +335,7 @@ static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
     return error;
 }
 
-/* ---- All of it ---- */
+/* ---- Dispatch ---- */
 
 static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
                                           const Strongroom__ClusterChange *command)

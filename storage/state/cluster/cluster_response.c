@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Answers to changes of the cluster, in etcd's messages. Here isLearner says which role was asked
- * for. A new voter first has to catch up as a learner; MemberList shows the role at the moment.
+ * Builds etcd's responses to membership commands. Here isLearner is the requested role: a new voter
+ * first has to catch up as a learner, and MemberList shows the current role.
  */
 #include <stdio.h>
 
@@ -23,21 +23,21 @@ struct list {
     size_t count;
 };
 
-static void describe(struct member_message *member_message,
-                     const Strongroom__MemberInfo *membership)
+static void describe_member(struct member_message *member_message,
+                            const Strongroom__MemberInfo *info)
 {
     etcdserverpb__member__init(&member_message->member);
     (void)snprintf(member_message->peer_url, sizeof(member_message->peer_url), "https://%s",
-                   membership->peer_address);
+                   info->peer_address);
     member_message->peer_urls[0] = member_message->peer_url;
-    member_message->member.id = membership->id;
+    member_message->member.id = info->id;
     member_message->member.peerurls = member_message->peer_urls;
     member_message->member.n_peerurls = 1;
-    member_message->member.islearner = !membership->voter;
-    if (membership->feature_level > 0) {
-        member_message->member.name = membership->name;
-        member_message->member.clienturls = membership->client_urls;
-        member_message->member.n_clienturls = membership->n_client_urls;
+    member_message->member.islearner = !info->voter;
+    if (info->feature_level > 0) {
+        member_message->member.name = info->name;
+        member_message->member.clienturls = info->client_urls;
+        member_message->member.n_clienturls = info->n_client_urls;
     }
 }
 
@@ -45,7 +45,7 @@ static void list_members(struct list *list, const Strongroom__Membership *member
 {
     list->count = membership->n_members;
     for (size_t i = 0; i < membership->n_members; i++) {
-        describe(&list->member_message[i], membership->members[i]);
+        describe_member(&list->member_message[i], membership->members[i]);
         list->pointers[i] = &list->member_message[i].member;
     }
 }
@@ -112,7 +112,7 @@ void sr_cluster_pack_response(const Strongroom__Membership *before,
         pack_alarm_response(command->raise, body);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
-        if (before->epoch != membership->epoch) { /* it was there */
+        if (before->epoch != membership->epoch) { /* the alarm was active */
             pack_alarm_response(command->clear, body);
         }
         break;

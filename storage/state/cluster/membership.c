@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies changes to the cluster record and derives from it what other threads often ask for: the
- * alarms and the feature level.
+ * Applies commands to the membership, and caches what other threads often need from it: the alarms
+ * and the feature level.
  */
 #include "storage/state/cluster/membership.h"
 
@@ -13,9 +13,9 @@
 #include "proto/validate.h"
 #include "storage/state/cluster/cluster_command.h"
 
-/* ---- One record ---- */
+/* ---- Validation ---- */
 
-/* Whether more than half of the voters' disks have room. */
+/* Whether more than half of the voters have free disk space. */
 static bool quorum_has_space(const Strongroom__Membership *membership)
 {
     size_t voters = 0;
@@ -44,8 +44,8 @@ static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own
     return quorum_has_space(membership) ? alarms : alarms | SR_ALARM_NO_PUTS;
 }
 
-/* Unpack a record that may come from outside; NULL when it is not valid. protobuf-c keeps unknown
- * fields, and may pack them into bytes that it cannot read again. sr_message_check rules that out
+/* Unpacks an untrusted membership; returns NULL if it is invalid. protobuf-c keeps unknown fields
+ * and may pack them into bytes that it cannot read again, so sr_message_check rules that out
  * first. */
 static Strongroom__Membership *unpack_untrusted(struct sr_bytes packed)
 {
@@ -66,7 +66,7 @@ int sr_membership_check(const struct sr_store *store, struct sr_system_record *s
     Strongroom__Membership *membership =
         unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
     if (membership == NULL) {
-        return sr_err_set(err, SR_CORRUPT, "cluster record: malformed");
+        return sr_err_set(err, SR_CORRUPT, "membership: malformed");
     }
     system_record->epoch = membership->epoch;
     system_record->cached[SR_CLUSTER_ALARMS] = alarms_of(membership, store->options.member_id);
@@ -106,7 +106,7 @@ static int run_consistency_check(struct sr_store *store, struct sr_statehash *ha
     return status;
 }
 
-/* Store the new record and add it to the state hash. */
+/* Stores the new membership and adds it to the state hash. */
 static int install_membership(struct sr_store *store, struct sr_statehash *hash,
                               struct sr_bytes packed, struct sr_err *err)
 {
@@ -132,7 +132,7 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
     struct sr_buf packed = {0};
     Strongroom__Membership *before = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
     Strongroom__Membership *after = NULL;
-    sr_check(before != NULL); /* it was unpacked when it was taken over */
+    sr_check(before != NULL); /* validated when it was installed */
     int status = SR_OK;
     *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
     if (packed.size > 0) {
@@ -233,7 +233,7 @@ int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, st
     Strongroom__Membership *membership = unpack_membership(system_record);
     sr_system_record_unref(system_record);
     if (membership == NULL) {
-        return sr_err_set(err, SR_CORRUPT, "cluster record: malformed in memory");
+        return sr_err_set(err, SR_CORRUPT, "membership: corrupt in memory");
     }
     *ret = membership;
     return SR_OK;

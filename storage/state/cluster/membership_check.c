@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks that a cluster record obeys the rules that every change keeps. This matters for records
- * from a snapshot or from disk, because changes rely on these rules.
+ * Validates the invariants of a membership from a snapshot or from disk. Commands preserve these
+ * invariants and rely on them.
  */
 #include <string.h>
 

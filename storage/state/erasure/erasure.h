@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the cluster knows of subjects and their erasures (proto/subjects.proto, decision 0062). Any
- * thread.
+ * Provides the replicated state of subjects and their erasures (proto/subjects.proto, decision
+ * 0062). Any thread.
  */
 #ifndef SR_STORAGE_STATE_ERASURE_ERASURE_H
 #define SR_STORAGE_STATE_ERASURE_ERASURE_H
@@ -11,21 +11,21 @@
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/store.h"
 
-/* A copy of the current record; free it with sr_erasure_free. While there is none, it is empty. */
+/* Returns a copy of the erasure state, empty if there is none. Free it with sr_erasure_free. */
 Strongroom__ErasureState *sr_store_erasure(struct sr_store *store);
-/* The same, with the point of the table and the applied index that belong to it. */
+/* The same, with the matching subject table position and applied index. */
 Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
                                               struct sr_subjects_point *ret_point,
                                               uint64_t *ret_index);
-void sr_erasure_free(Strongroom__ErasureState *state); /* NULL is fine */
+void sr_erasure_free(Strongroom__ErasureState *state); /* accepts NULL */
 
-/* Whether @state is still that of the cluster that this one was made from. */
+/* Whether @state still belongs to the cluster from which this one was created. */
 bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureState *state);
 /* Whether a compaction up to @revision has finished in this node's database. */
 bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision);
 /* Whether @state has the pattern @text. */
 bool sr_erasure_has_pattern(const Strongroom__ErasureState *state, const char *text);
-/* What @state says of the member @id, or of the target @name: zeros if it says nothing. */
+/* Returns the entry of @state for the member @id or the target @name; zeros if there is none. */
 const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureState *state,
                                                    uint64_t id);
 const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureState *state,
@@ -33,7 +33,7 @@ const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureStat
 
 #define SR_KEY_HOLDERS_MAX (SR_MEMBERS_MAX + SR_BACKUP_TARGETS_MAX)
 
-/* All that may have keys: the members, and the targets of the backup catalogue. */
+/* Everything that may hold subject keys: the members, and the targets in the backup catalog. */
 struct sr_key_holders {
     struct sr_key_holder {
         char name[SR_BACKUP_NAME_BYTES_MAX + 1];
@@ -45,7 +45,7 @@ struct sr_key_holders {
     uint64_t completed;  /* and up to this one they are complete */
 };
 
-/* Find out how far the erasures of @state are. */
+/* Computes the progress of the erasures in @state. */
 void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureState *state,
                         struct sr_key_holders *ret);
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the commands that change the erasure record share. For the apply thread.
+ * Declares what the commands that change the erasure state share. Apply thread only.
  */
 #ifndef SR_STORAGE_STATE_ERASURE_ERASURE_BUILDER_H
 #define SR_STORAGE_STATE_ERASURE_ERASURE_BUILDER_H
 
 #include "storage/state/erasure/erasure_state.h"
 
-/* The next record. It borrows from the last one and from the command. */
+/* The next erasure state. It borrows from the current one and from the command. */
 struct erasure_builder {
     struct sr_store *store;
     Strongroom__ErasureState state;
@@ -21,7 +21,7 @@ struct erasure_builder {
     Strongroom__ErasureTarget *targets[SR_KEY_HOLDERS_MAX];
     Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
     uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
-    Strongroom__HiddenSubject request; /* record.hidden is allocated, with room for this one */
+    Strongroom__HiddenSubject request; /* state.hidden is allocated with capacity for this one */
     Strongroom__LegacyErasure legacy;
 };
 

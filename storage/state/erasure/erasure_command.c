@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commands that change the record of erasures. Each works on a draft, and touches the keys only
- * when nothing can refuse it any more. Patterns are only ever added, so that no node's
- * configuration can switch the protection off.
+ * Applies commands to the erasure state. Each works on a builder, and touches keys only once it can
+ * no longer be rejected. Patterns can only be added, so that no node's configuration can disable
+ * the protection.
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/erasure/erasure_builder.h"
 
-/* Give the draft a line for each holder that there is now. */
+/* Gives the builder an entry for each current key holder. */
 static void list_holders(struct erasure_builder *builder, const Strongroom__ErasureState *old)
 {
     Strongroom__ErasureState *state = &builder->state;
@@ -83,7 +83,7 @@ static bool add_pattern(struct erasure_builder *builder, char *text)
     return true;
 }
 
-/* The record comes from the cluster that this one was made from. */
+/* Resets a state that comes from the cluster from which this one was created. */
 static void inherit(struct erasure_builder *builder)
 {
     Strongroom__ErasureState *state = &builder->state;
@@ -128,7 +128,7 @@ static enum sr_api_error configure(struct erasure_builder *builder,
     } else if (sr_erasure_is_inherited(store, state)) {
         inherit(builder);
     } else if (state->n_patterns == before) {
-        return SR_API_NONE; /* another member was quicker */
+        return SR_API_NONE; /* another member already configured it */
     }
     state->cluster_id = store->options.cluster_id;
     state->key_epoch++;
@@ -152,7 +152,7 @@ static int classify_patterns(struct erasure_builder *builder, const struct sr_ch
     return status;
 }
 
-/* ---- How far erasures are ---- */
+/* ---- Progress ---- */
 
 static void schedule(struct erasure_builder *builder, uint64_t now_ms)
 {
@@ -206,7 +206,7 @@ static enum sr_api_error complete(struct erasure_builder *builder, uint64_t numb
     return SR_API_NONE;
 }
 
-/* ---- All of them ---- */
+/* ---- Dispatch ---- */
 
 static int install(struct erasure_builder *builder, struct sr_statehash *hash, struct sr_err *err)
 {

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The commands that erase one subject (decision 0079).
+ * Applies the commands that erase one subject (decision 0079).
  *
- *   visible ──erase──► hidden ──confirm, destroy──► deleted, and its key marked for destruction
- *      ▲ └────────────────┼──erase without a grace period──▲
- *      └─────cancel───────┘
+ *    visible ──erase──► hidden ──confirm, destroy──► deleted, and its key marked for destruction
+ *       ▲ └────────────────┼──erase without a grace period──▲
+ *       └─────cancel───────┘
  *
- * Each step begins a key epoch, so the record is uploaded with the keys, and a restore rejects an
- * older copy. Each step ends its revision, since the record's link in the state hash follows it.
+ * Each step starts a key epoch, so the erasure state is uploaded with the keys, and a restore
+ * rejects an older copy. Each step finishes its revision, because the state's link in the state
+ * hash follows it.
  */
 #include <string.h>
 

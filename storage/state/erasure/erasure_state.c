@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks and reads the record of erasures.
+ * Validates and reads the erasure state.
  */
 #include "storage/state/erasure/erasure_state.h"
 
@@ -18,7 +18,7 @@
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/kv/range.h"
 
-enum { PENDING, PROBLEMS }; /* the facts of the part */
+enum { PENDING, PROBLEMS }; /* cached fields */
 
 static bool is_valid(const Strongroom__ErasureState *state)
 {
@@ -81,9 +81,8 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
         }
     }
     sr_arena_close(&arena);
-    return system_record->epoch > 0
-               ? SR_OK
-               : sr_err_set(err, SR_CORRUPT, "the record of erasures: malformed");
+    return system_record->epoch > 0 ? SR_OK
+                                    : sr_err_set(err, SR_CORRUPT, "erasure state: malformed");
 }
 
 void sr_erasure_state_published(struct sr_store *store,
@@ -190,7 +189,7 @@ size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, str
     return 0;
 }
 
-/* ---- Who holds keys ---- */
+/* ---- Key holders ---- */
 
 const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureState *state,
                                                    uint64_t id)

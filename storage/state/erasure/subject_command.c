@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One walk over the values of a command serves both sides. It recurses no deeper than messages may
- * be nested.
+ * Encrypts and admits the subject values of a command, with one shared traversal. The message
+ * nesting limit bounds the recursion.
  */
 #include "storage/state/erasure/subject_command.h"
 
@@ -62,13 +62,13 @@ static enum sr_api_error walk_command(struct walk walk, const Strongroom__Comman
     return walk.error;
 }
 
-/* ---- Sealing ---- */
+/* ---- Encrypting ---- */
 
 struct sr_subject_encryptor {
     struct sr_store *store;
     struct sr_subject_patterns patterns;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
-    /* Of the command that is being sealed. */
+    /* Of the command being encrypted. */
     struct sr_arena arena;
     Strongroom__Command *command;
     char *const *configured;
@@ -147,7 +147,7 @@ enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryp
                                              Strongroom__Command *command, char *const *configured,
                                              size_t count)
 {
-    /* The epoch is taken before any key. If apply is still in it, no key has changed. */
+    /* The epoch is read before any key. If apply is still in that epoch, no key has changed. */
     if (atomic_load(&encryptor->store->record_epochs[SR_SYSTEM_ERASURE]) !=
         encryptor->patterns.epoch) {
         struct sr_system_record *system_record =

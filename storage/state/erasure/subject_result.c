@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Apply knows no chance. So the salt is a keyed hash of the answer, as in SIV: two different
- * answers never share a key.
+ * Encrypts and decrypts deduplicated results. Apply must be deterministic and cannot use random
+ * numbers, so the salt is a keyed hash of the result, as in SIV: two different results never share
+ * a key.
  */
 #include "storage/state/erasure/subject_result.h"
 
@@ -15,7 +16,7 @@
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/store_internal.h"
 
-/* Read the list of subjects, and make one key of theirs. False: one of them is gone. */
+/* Reads the list of subjects and derives one key from theirs. Returns false if one is erased. */
 static bool join_keys(struct sr_store *store, struct sr_reader *reader,
                       uint8_t ret_key[SR_KEY_BYTES])
 {
@@ -82,7 +83,7 @@ static int encrypt_result(struct sr_store *store, struct sr_bytes result,
         sr_buf_append_u32(out, subject.epoch);
     }
     struct sr_reader reader = sr_reader_of(out->data, out->size);
-    sr_check(join_keys(store, &reader, key)); /* they have just opened the values */
+    sr_check(join_keys(store, &reader, key)); /* these keys have just decrypted the values */
     sr_subject_derive(key, SR_DERIVE_SALT, (struct sr_bytes){salt, sizeof(salt)}, salt);
     sr_buf_append(out, salt, sizeof(salt));
     struct sr_aead *aead = aead_of(key, salt);

@@ -107,7 +107,7 @@ static bool holds_for_nothing(const Etcdserverpb__Compare *compare)
     return !is_by_value(compare) && result_holds(compare, order_of(0, expected_number(compare)));
 }
 
-/* Continue after the last name that was looked at, if there is one. */
+/* Resumes after the last key examined, if any. */
 static int holds_in_interval(const Etcdserverpb__Compare *compare,
                              const struct sr_interval *interval, struct sr_compares *at,
                              struct sr_view *view, int64_t revision, struct sr_work *work,

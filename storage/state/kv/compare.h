@@ -7,10 +7,10 @@
 
 #include "storage/state/kv/range.h"
 
-/* How far the evaluation has come. All zeros at first. */
+/* The progress of an evaluation. Zero-initialize it. */
 struct sr_compares {
     size_t done;        /* how many compares hold so far */
-    struct sr_buf last; /* the last key that the next compare has looked at; empty: none */
+    struct sr_buf last; /* last key examined by the current compare; empty: none */
     bool any;           /* whether it has found a live key */
 };
 

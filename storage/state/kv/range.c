@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Answers a Range as etcd does. The scan can be cut into slices:
+ * Executes a Range as etcd does. The scan can be split into batches:
  *
- *   candidates ──count──► filters ──► sort ──► limit ──► pack
+ *    candidates ──count──► filters ──► sort ──► limit ──► pack
  *
- * The count is that of all candidates, whatever follows. In key order, keys are packed while they
- * are scanned. For any other order, the candidates are collected and sorted first (range_sort.c).
- * Then values are read only for those that are left.
+ * The count covers all candidates, regardless of later steps. In key order, keys are packed as they
+ * are scanned. For any other order, candidates are collected and sorted first (range_sort.c), and
+ * values are read only for those that remain.
  *
- *   SCAN ──key order──────────────────────► DONE
- *     └────any other order────► FILL ───────►┘
+ *    SCAN ──key order──────────────────────► DONE
+ *      └────any other order────► FILL ───────►┘
  *
- * If compaction removes the revision of a range that asked for the latest one, the range starts
- * again at a newer revision. Nothing has been sent yet, so the client cannot tell.
+ * If compaction removes the revision of a range that requested the latest one, the range restarts
+ * at a newer revision. Nothing has been sent yet, so this is invisible to the client.
  *
- * The answer can also be taken in chunks while the scan goes on. A chunk is complete when the next
- * key does not fit: so the last one, which comes with the count, is not empty unless all is.
+ * The response can also be consumed in chunks during the scan. A chunk is complete when the next
+ * key does not fit, so the last one, which carries the count, is empty only if the entire result
+ * is.
  */
 #include "storage/state/kv/range.h"
 
@@ -28,7 +29,7 @@
 #include "storage/state/kv/response.h"
 
 #define RESTARTS_MAX 3
-/* As in etcd, the first chunk is small, so that it comes soon. Each further one may have twice as
+/* As in etcd, the first chunk is small, so that it arrives early. Each later one may have twice as
  * many keys. */
 #define FIRST_CHUNK_KEYS 10
 
@@ -42,20 +43,20 @@ struct sr_range {
     bool fixed; /* inside a transaction: the revision was given, and checked */
     enum phase phase;
     unsigned restarts;
-    bool must_restart;     /* by an erasure: it starts again, as after a compaction */
+    bool must_restart;     /* after an erasure, as after a compaction */
     uint32_t hidden_epoch; /* when it started */
     int64_t revision;      /* to read at */
     int64_t header_revision;
     int64_t count;                  /* candidates */
     int64_t matched;                /* those that pass the filters */
-    struct sr_buf last;             /* the last key scanned: the next slice starts after it */
+    struct sr_buf last;             /* last key scanned; the next batch starts after it */
     struct sr_range_sorter *sorter; /* NULL: key order */
     struct sr_buf own;
     struct sr_buf *body; /* packed so far: `own`, or a transaction's */
     size_t begin;        /* where this range begins in it */
     size_t bytes_max;    /* how large body may become */
-    /* Of a range that is taken in chunks. */
-    size_t chunk_keys_max; /* 0: it is not */
+    /* For a chunked range. */
+    size_t chunk_keys_max; /* 0: not chunked */
     size_t chunk_keys;     /* in body */
     struct sr_buf chunk;   /* complete, and not taken yet; empty: there is none */
 };
@@ -183,8 +184,8 @@ static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_erro
     return start(range, view, ret_error, err);
 }
 
-/* A key of @size bytes comes. If it does not fit into the chunk, that is complete. Then the slice
- * ends with this key. */
+/* Completes the chunk if the next key, of @size bytes, does not fit. The batch then stops after
+ * this key. */
 static void cut_chunk(struct sr_range *range, size_t size, struct sr_work *work)
 {
     if (range->chunk_keys == range->chunk_keys_max ||
@@ -327,7 +328,7 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
         /* The scan may have used another view, so look the version up again. */
         int status = sr_view_get(view, key, range->revision, &version, err);
         if (status == SR_NOT_FOUND) {
-            return sr_err_set(err, SR_CORRUPT, "range: a key that was scanned is not found");
+            return sr_err_set(err, SR_CORRUPT, "range: a scanned key is missing");
         }
         if (status == SR_OK) {
             status = pack_one(range, view, key, &version, work, ret_error, err);

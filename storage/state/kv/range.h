@@ -8,7 +8,7 @@
 #include "storage/mvcc/mvcc.h"
 
 /* As sr_range_new, but at @revision, which the caller has checked; INT64_MAX: the newest. The
- * packed response is appended to @body, which may grow to @bytes_max. Nobody else may change @body
+ * packed response is appended to @body, which may grow to @bytes_max and must not be modified
  * meanwhile. Do not call sr_range_pack for this range. */
 struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int64_t revision,
                                  struct sr_buf *body, size_t bytes_max);
@@ -20,7 +20,7 @@ int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_wo
 int sr_range_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
                  struct sr_version *ret_version, struct sr_err *err);
 
-/* Whether no key can lie in @interval, which must have an end. */
+/* Whether @interval, which must have an end, can contain no key. */
 bool sr_interval_is_empty(const struct sr_interval *interval);
 
 static inline struct sr_bytes sr_bytes_from(ProtobufCBinaryData data)

@@ -13,7 +13,7 @@ struct sr_range_sorter;
 
 /* NULL when @request needs no sorting. @request must outlive the sorter. */
 struct sr_range_sorter *sr_range_sorter_new(const Etcdserverpb__RangeRequest *request);
-void sr_range_sorter_free(struct sr_range_sorter *sorter); /* NULL is fine */
+void sr_range_sorter_free(struct sr_range_sorter *sorter); /* accepts NULL */
 
 /* Add a candidate, which is copied. SR_LIMIT (without @err) when all of them take more than
  * SR_RESPONSE_BYTES_MAX. */

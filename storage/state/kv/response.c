@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The length of a nested message comes before its content but is known only after it. So room for
- * the largest length is left, and the length is filled in at the end.
+ * Encodes response fields. The length of a nested message precedes its content but is known only
+ * afterward, so space for the largest length is reserved and filled in at the end.
  */
 #include "storage/state/kv/response.h"
 
@@ -11,11 +11,11 @@
 #include "proto/limits.h"
 #include "storage/mvcc/erasure/subject_value.h"
 
-/* Room for a length. Four groups of seven bits are enough for any answer. */
+/* Space for a length. Four groups of seven bits suffice for any response. */
 #define LENGTH_BYTES 4
-/* Up to this size, the content is moved to close the unused room. Larger messages get a padded
- * length instead, which every decoder accepts. Otherwise a large answer would be moved once for
- * each level of nesting. */
+/* Up to this size, the content is moved to close the unused space. Larger messages get a padded
+ * length instead, which every decoder accepts. Otherwise a large response would be moved once per
+ * nesting level. */
 #define MOVE_BYTES_MAX ((size_t)64 * 1024)
 
 _Static_assert(SR_RESPONSE_BYTES_MAX <= 1 << (7 * LENGTH_BYTES), "a length must fit");
@@ -149,7 +149,7 @@ int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
         size_t before = buf->size;
         int status = sr_view_value(view, key, version, buf, err);
         if (status == SR_OK && buf->size - before != version->value_size) {
-            status = sr_err_set(err, SR_CORRUPT, "a value is not as long as its header says");
+            status = sr_err_set(err, SR_CORRUPT, "value size does not match its header");
         }
         if (status != SR_OK) {
             buf->size = begin;

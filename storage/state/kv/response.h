@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes answers directly in protobuf's wire format. Reads are the hot path, and packing structs
- * with protobuf-c would copy every value twice. As in proto3, numbers that are 0 and empty bytes
- * are left out.
+ * Writes responses directly in protobuf's wire format. Reads are the hot path, and packing structs
+ * with protobuf-c would copy every value twice. As in proto3, zero numbers and empty bytes are
+ * omitted.
  */
 #ifndef SR_STORAGE_STATE_KV_RESPONSE_H
 #define SR_STORAGE_STATE_KV_RESPONSE_H
@@ -28,7 +28,7 @@ int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
 /* The same with a value that was read before. */
 void sr_response_known_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key,
                              const struct sr_version *version, struct sr_bytes value);
-/* How many bytes sr_response_key_value writes; for a sealed value, at most. */
+/* Returns how many bytes sr_response_key_value writes; for an encrypted value, an upper bound. */
 size_t sr_response_key_value_size(struct sr_bytes key, const struct sr_version *version,
                                   bool with_value);
 

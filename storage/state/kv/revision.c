@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Puts and deletes: each adds a version to the memtable, an event to the state hash, and what
- * etcd's response contains to the answer.
+ * Executes puts and deletes. Each adds a version to the memtable, an event to the state hash, and
+ * etcd's response fields to the reply.
  */
 #include "storage/state/kv/revision.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes one revision: the puts and deletes of one command, their link in the state hash, and the
- * answer. A command without puts and deletes makes no revision.
+ * Creates one revision: the puts and deletes of one command, their link in the state hash, and the
+ * response. A command without puts or deletes creates no revision.
  */
 #ifndef SR_STORAGE_STATE_KV_REVISION_H
 #define SR_STORAGE_STATE_KV_REVISION_H
@@ -10,8 +10,8 @@
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/kv/range.h"
 
-/* An answer that is being written. If it grows beyond its limit, it is given up. The change still
- * takes effect, because not all nodes write answers. */
+/* A response under construction. If it exceeds its limit, it is discarded. The change still takes
+ * effect, because not all nodes build responses. */
 struct sr_reply {
     struct sr_buf buf;
     size_t limit;
@@ -24,8 +24,8 @@ static inline bool sr_reply_is_open(const struct sr_reply *reply)
     return reply->wanted && !reply->too_large;
 }
 
-/* Give the answer up if it is too large. Returns whether it can still be written. Ask before each
- * sr_response_end, which cannot write larger lengths. */
+/* Discards the response if it is too large. Returns whether it can still be written. Call it before
+ * each sr_response_end, which cannot write larger lengths. */
 bool sr_reply_fits(struct sr_reply *reply);
 void sr_reply_discard(struct sr_reply *reply);
 
@@ -35,12 +35,12 @@ struct sr_change {
     struct sr_store *store; /* NULL: only reads */
     struct sr_statehash *hash;
     struct sr_view *view;
-    struct sr_buf *touched; /* for the audit: keys that the request does not tell; or NULL */
+    struct sr_buf *touched; /* for the audit log: keys not named in the request; or NULL */
     int64_t base_revision;  /* before it */
     int64_t read_revision;  /* of a Range without one */
     int64_t compact_revision;
     uint32_t events;                            /* puts and deletes so far */
-    const struct sr_subject_patterns *patterns; /* values below them are sealed; NULL: none is */
+    const struct sr_subject_patterns *patterns; /* matching values are encrypted; NULL: none */
     bool subjects_known;                        /* all of those subjects have rows */
 };
 
@@ -72,7 +72,7 @@ int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interv
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
                struct sr_err *err);
 
-/* Delete @keys, which exist, are in ascending order, and are under @lease. */
+/* Deletes @keys, which exist, are in ascending order, and are attached to @lease. */
 void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
                            int64_t lease);
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The revision-to-time index: samples that each say "at this time, the cluster had reached this
- * revision" (decision 0089). The leader proposes them, and they are a system record
+ * Defines the revision-to-time index: samples of the revision that the cluster had reached at a
+ * given time (decision 0089). The leader proposes them, and they are a system record
  * (system_record.h), so they survive restarts and reach new members. Backups do not contain them.
  *
- *   record: epoch u64, then for each sample: time u64 (ms since 1970), revision u64; big-endian
+ *    record: epoch u64, then for each sample: time u64 (ms since 1970), revision u64; big-endian
  *
  * Times and revisions both ascend strictly. Samples of compacted revisions are dropped. When the
  * record is full, it is thinned so that the gaps between samples are proportional to their age.

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How a transaction is executed:
+ * Executes a write transaction:
  *
- *   compares ──path──► weigh ──► check puts ──► check ranges ──► execute
+ *    compares ──path──► estimate cost ──► check puts ──► check ranges ──► execute
  *
- * The whole path (txn_path.h) is chosen on the state before the transaction, including nested ones.
- * Execution starts only when everything on the path is allowed and fits the granted work.
+ * The entire path (txn_path.h), including nested transactions, is chosen on the state before the
+ * transaction. Execution starts only if everything on the path is valid and fits the work budget.
  *
  * All walks recurse into nested transactions. The limit on operations also limits the depth.
  */

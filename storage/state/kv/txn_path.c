@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Two walks along a transaction: one chooses the path, the other weighs its operations. Both
- * recurse into nested transactions; the limit on operations also limits the depth. An interrupted
- * walk starts again from the beginning and skips what it has done.
+ * Walks a transaction twice: to choose its path, and to estimate the cost of its operations. Both
+ * walks recurse into nested transactions; the limit on operations also limits the depth. An
+ * interrupted walk restarts from the beginning and skips completed work.
  */
 #include "storage/state/kv/txn_path.h"
 
@@ -66,13 +66,13 @@ int sr_txn_path_decide(struct sr_txn_path *path, const Etcdserverpb__TxnRequest 
     return decide(&at, txn, err);
 }
 
-/* ---- Weighing ---- */
+/* ---- Cost estimation ---- */
 
 struct estimator {
     struct sr_txn_path *path;
     struct sr_view *view;
     struct sr_work *work;
-    size_t operation; /* the number of the next one on the way */
+    size_t operation; /* index of the next operation on the path */
 };
 
 /* Count the names of @interval, whatever revision the request reads. With the deleted keys, that is
@@ -214,7 +214,7 @@ static void collect_intervals(struct intervals *all, const Etcdserverpb__TxnRequ
     }
 }
 
-/* Where the most intervals overlap, one of them begins. */
+/* The maximum overlap always occurs at the start of an interval. */
 bool sr_txn_counts_deleted(const Etcdserverpb__TxnRequest *txn)
 {
     struct intervals all;
@@ -231,7 +231,7 @@ bool sr_txn_counts_deleted(const Etcdserverpb__TxnRequest *txn)
     return counts;
 }
 
-/* ---- Whether there is anything to weigh ---- */
+/* ---- Whether an estimate is needed ---- */
 
 static bool have_intervals(Etcdserverpb__RequestOp *const *ops, size_t count)
 {

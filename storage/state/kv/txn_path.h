@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The path of a transaction: for each transaction that is reached, nested ones included, whether
- * its compares hold. Also the work that the operations on this path need. Both can be interrupted,
- * and then continue with more work in another view.
+ * Computes the path of a transaction (whether the compares hold, for each transaction reached,
+ * including nested ones) and the cost of the operations on that path. Both can be interrupted and
+ * resumed in another view.
  */
 #ifndef SR_STORAGE_STATE_KV_TXN_PATH_H
 #define SR_STORAGE_STATE_KV_TXN_PATH_H
 
 #include "storage/state/kv/compare.h"
 
-/* All zeros at first. */
+/* Zero-initialize before use. */
 struct sr_txn_path {
     struct sr_buf taken; /* 1 or 0 for each transaction reached */
     size_t offset;       /* the next transaction in the current walk */
     struct sr_compares compares;
-    /* Operations that were weighed, and the one that is being: the last name looked at. */
+    /* The number of operations estimated so far, and the last key examined for the current one. */
     size_t estimated;
     struct sr_buf last;
     struct sr_buf deletes; /* the intervals of earlier deletes (struct sr_interval) */
-    bool for_memory;       /* weigh only what apply holds in memory: deletes, and sorts by value */
+    bool for_memory;       /* count only what apply holds in memory: deletes, and sorts by value */
 };
 
 struct sr_txn_branch {
@@ -33,13 +33,13 @@ static inline struct sr_txn_branch sr_txn_branch_of(const Etcdserverpb__TxnReque
                      : (struct sr_txn_branch){txn->failure, txn->n_failure};
 }
 
-/* Choose the whole path on the state at @revision of @view. SR_AGAIN: no work is left. Fails only
- * if the store fails. */
+/* Chooses the entire path on the state at @revision of @view. SR_AGAIN: @work is exhausted. Fails
+ * only if the store fails. */
 int sr_txn_path_decide(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
                        struct sr_view *view, int64_t revision, struct sr_work *work,
                        struct sr_err *err);
-/* Subtract from @work the names that the operations on the path look at. Deletes count only where
- * they overlap an earlier one: otherwise each key is deleted only once. Returns as above. */
+/* Charges to @work the keys that the operations on the path examine. Deletes count only where they
+ * overlap an earlier one, since otherwise each key is deleted only once. Returns as above. */
 int sr_txn_path_estimate(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
                          struct sr_view *view, struct sr_work *work, struct sr_err *err);
 /* Whether the compares of the next transaction hold. Set offset to 0 to walk from the beginning. */

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Transactions on the event loops that serve clients, worked through in slices:
+ * Runs read-only transactions and cost estimates in batches on the client event loops:
  *
- *   sr_txn_read     compares ──path──► check ranges ──► one range after the other ──► done
- *   sr_txn_cost   compares ──path──► count what the operations look at ──► count memory ──► done
+ *    sr_txn_read   compares ──path──► check ranges ──► each range in order ──► done
+ *    sr_txn_cost   compares ──path──► count the keys examined ──► count memory ──► done
  *
- * A read uses one revision, although each slice may have another view. If compaction removes that
- * revision, the read starts again at a newer one. Nothing has been sent yet, so the client cannot
- * tell.
+ * A read uses one revision, although each batch may have a different view. If compaction removes
+ * that revision, the read restarts at a newer one. Nothing has been sent yet, so this is invisible
+ * to the client.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -24,14 +24,14 @@ enum { OP_RANGE = 1, RANGE_HEADER = 1, HEADER_REVISION = 3 };
 
 struct sr_txn_read {
     const Etcdserverpb__TxnRequest *request;
-    int64_t revision; /* 0: not begun */
+    int64_t revision; /* 0: not started */
     int64_t oldest;   /* the oldest revision that it reads */
     unsigned restarts;
     struct sr_txn_path path;
     struct sr_txn_branch branch; /* once `decided` */
     bool decided;
     size_t done;            /* ranges of the branch */
-    struct sr_range *range; /* the one going on */
+    struct sr_range *range; /* the one in progress */
     size_t response;        /* where the range's two messages begin (sr_response_begin) */
     size_t operation;
     struct sr_buf body;
@@ -187,7 +187,7 @@ size_t sr_txn_read_held_bytes(const struct sr_txn_read *read)
     return read->body.size + (read->range == NULL ? 0 : sr_range_held_bytes(read->range));
 }
 
-/* ---- Weighing ---- */
+/* ---- Cost estimation ---- */
 
 struct sr_txn_cost {
     const Etcdserverpb__TxnRequest *request;
@@ -242,7 +242,7 @@ int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work
     if (status == SR_OK) {
         status = sr_txn_path_estimate(&cost->path, cost->request, view, &work, err);
     }
-    /* Deleted keys always count toward the slice, so that it ends in time. */
+    /* Deleted keys always count toward the batch, so that it finishes in time. */
     cost->left -= granted - work.left - (cost->counts_deleted ? 0 : work.on_deleted);
     if (status != SR_AGAIN || cost->left > 0) {
         return status == SR_OK && begin_memory_pass(cost) ? SR_AGAIN : status;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A lease gets a link of its own in the state hash, since its grant makes no revision. The deletes
- * of its keys follow in the link of their revision.
+ * Applies lease commands. A grant creates no revision, so a lease gets its own link in the state
+ * hash. The deletes of its keys follow in the link of their revision.
  */
 #include "storage/state/lease/lease.h"
 
@@ -33,7 +33,7 @@ static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest
     if (lease.ttl > SR_LEASE_TTL_MAX) {
         *ret_error = SR_API_LEASE_TTL_TOO_LARGE;
     } else if (lease.id == 0 || sr_lease_find(store, lease.id, &other)) {
-        *ret_error = SR_API_LEASE_EXISTS; /* id 0 is that of keys without one */
+        *ret_error = SR_API_LEASE_EXISTS; /* ID 0 means no lease */
     } else if (sr_lease_count(store) >= SR_LEASES_MAX) {
         *ret_error = SR_API_TOO_MANY_LEASES;
     }

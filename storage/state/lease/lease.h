@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Grants leases, and ends them with all their keys.
+ * Grants leases, and revokes them along with their keys.
  */
 #ifndef SR_STORAGE_STATE_LEASE_LEASE_H
 #define SR_STORAGE_STATE_LEASE_LEASE_H

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Leases with keys of others. Who ends a lease deletes its keys, and so needs to be allowed to
- * write all of them. So does who puts a key under a lease: it would end with those, and with it
- * there, their owner could not end the lease any more.
+ * Authorizes operations on leases that have other users' keys. Revoking a lease deletes its keys,
+ * so it needs write permission on all of them. So does attaching a key: that key would expire with
+ * the others, and could prevent their owner from revoking the lease.
  */
 #include "storage/state/lease/lease_access.h"
 

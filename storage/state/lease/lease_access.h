@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which users may do something to a lease, by the keys that are under it.
+ * Authorizes lease operations by the permissions on the attached keys.
  */
 #ifndef SR_STORAGE_STATE_LEASE_LEASE_ACCESS_H
 #define SR_STORAGE_STATE_LEASE_LEASE_ACCESS_H
@@ -10,8 +10,8 @@
 
 struct sr_lease_names;
 
-/* Apply thread: refuse @command if its user may not write all keys of the leases in it. Everything
- * else about it must be permitted. Fails only if the store does. */
+/* Apply thread: denies @command if its user may not write all keys of the leases in it. The command
+ * must otherwise be authorized. Fails only if the store does. */
 int sr_lease_access(struct sr_store *store, struct sr_access *access,
                     const Strongroom__Command *command, enum sr_api_error *ret_error,
                     struct sr_err *err);

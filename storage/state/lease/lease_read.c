@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gathers the names under a lease, one slice a step. At the end it sorts them and packs the
+ * Collects the keys of a lease, one batch per step, then sorts them and packs the
  * LeaseTimeToLiveResponse.
  */
 #include "storage/state/lease/lease_read.h"
@@ -44,7 +44,7 @@ int sr_lease_read_step(struct sr_lease_read *read, struct sr_view *view, size_t 
 {
     read->revision = sr_view_revision(view);
     if (!sr_lease_find(view->store, read->search.lease, &read->lease)) {
-        read->lease = (struct sr_lease){0}; /* maybe only since the last slice */
+        read->lease = (struct sr_lease){0}; /* possibly revoked since the last batch */
         return SR_OK;
     }
     return read->with_keys ? sr_lease_search_step(&read->search, view, work_max, err) : SR_OK;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a client is told of a lease: how long it still lives, and its keys. It is read in slices, as
- * a lease may have very many keys. Every key that is under the lease all the time is told, and none
- * that never was.
+ * Reads the remaining TTL and the keys of a lease, in batches, since a lease may have very many
+ * keys. The result has every key that stays attached throughout, and none that was never attached.
  */
 #ifndef SR_STORAGE_STATE_LEASE_LEASE_READ_H
 #define SR_STORAGE_STATE_LEASE_LEASE_READ_H
@@ -12,11 +11,11 @@
 
 struct sr_lease_read;
 
-/* @remaining_ms: as the leader said (sr_lease_remaining_ms). */
+/* @remaining_ms is the value reported by the leader (sr_lease_remaining_ms). */
 struct sr_lease_read *sr_lease_read_new(int64_t id, bool with_keys, uint64_t remaining_ms);
-void sr_lease_read_free(struct sr_lease_read *read); /* NULL is fine */
-/* Look at about @work_max more names. SR_OK: finished. SR_AGAIN: call again with a new view.
- * Anything else: the store failed. */
+void sr_lease_read_free(struct sr_lease_read *read); /* accepts NULL */
+/* Examines about @work_max more keys. SR_OK: finished. SR_AGAIN: call again with a new view. Any
+ * other error means that the store failed. */
 int sr_lease_read_step(struct sr_lease_read *read, struct sr_view *view, size_t work_max,
                        struct sr_err *err);
 /* After SR_OK: append the packed LeaseTimeToLiveResponse, without its header. */

@@ -17,7 +17,7 @@ enum { TYPE_DELETE = 1 };
 
 struct sr_event_iter {
     struct sr_events events;
-    struct sr_buf decrypted; /* the value of the current event, if that was sealed */
+    struct sr_buf decrypted; /* the current event's value, if it was encrypted */
 };
 
 bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision)
@@ -43,7 +43,8 @@ void sr_event_iter_close(struct sr_event_iter *iter)
     }
 }
 
-/* Open the value of the current event. False: it has no key any more, and the event is left out. */
+/* Decrypts the value of the current event. Returns false if its key is gone; the event is
+ * skipped. */
 static bool decrypt_value(struct sr_event_iter *iter)
 {
     struct sr_events *events = &iter->events;

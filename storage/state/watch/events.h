@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What watchers read: the puts and deletes of a store in the order in which they happened, packed
- * as they are sent.
+ * Iterates over the puts and deletes of a store in order, and packs them for watchers.
  *
- * A feed reads through one view, up to its revision. Whoever wants more, or is slow, keeps only a
- * place, and goes on from there with a later view. So watchers cost the apply thread nothing.
+ * An iterator reads through one view, up to its revision. A reader that needs more, or is slow,
+ * keeps only a position and resumes there in a later view, so watchers cost the apply thread
+ * nothing.
  */
 #ifndef SR_STORAGE_STATE_WATCH_EVENTS_H
 #define SR_STORAGE_STATE_WATCH_EVENTS_H
@@ -12,7 +12,7 @@
 #include "storage/mvcc/interval.h"
 #include "storage/mvcc/view.h"
 
-/* What a node says of its watchers. Any thread. */
+/* A node's watch metrics. Any thread. */
 struct sr_watch_metrics {
     struct sr_gauge streams;
     struct sr_gauge watchers;
@@ -20,12 +20,12 @@ struct sr_watch_metrics {
     struct sr_gauge slow;      /* of these, those that are not in sync */
     struct sr_counter events;
     struct sr_counter messages; /* with events */
-    struct sr_counter canceled; /* watchers that the node cancelled, mostly after a compaction */
+    struct sr_counter canceled; /* watchers that the node canceled, mostly after a compaction */
 };
 
 struct sr_event_iter;
 
-/* Where a feed goes on: at the first event at or after (revision, sub). */
+/* Where an iterator resumes: at the first event at or after (revision, sub). */
 struct sr_event_position {
     int64_t revision;
     uint32_t sub;                      /* 0: at the beginning of the revision */
@@ -45,13 +45,14 @@ bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision);
  * the interval must stay valid until sr_event_iter_close. */
 struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
                                          const struct sr_interval *interval);
-void sr_event_iter_close(struct sr_event_iter *iter); /* before its view; NULL is fine */
+void sr_event_iter_close(struct sr_event_iter *iter); /* before its view; accepts NULL */
 
-/* The next event. *work counts down by the events looked at, and the KiB of values read. SR_AGAIN:
- * none is left. SR_NOT_FOUND: the view has no more events. Anything else: the store has failed. */
+/* Reads the next event. *work is charged for the events examined and the KiB of values read.
+ * SR_AGAIN: *work is exhausted. SR_NOT_FOUND: the view has no more events. Any other error means
+ * that the store has failed. */
 int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch_event *ret,
                        struct sr_err *err);
-/* Where to go on: after the current event, or after all that was looked at. */
+/* Returns where to resume: after the current event, or after the last one examined. */
 struct sr_event_position sr_event_position(const struct sr_event_iter *iter);
 
 /* Append the current event to @buf, as field 11 of a WatchResponse. With @with_previous, it has the

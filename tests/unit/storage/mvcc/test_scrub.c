@@ -249,7 +249,7 @@ static void a_removed_link_is_found(void **state)
     sr_idx_key_set_revision(&row, SR_LINK_REVISION);
     delete_row(lmdb->idx, sr_idx_key_val(&row));
     assert_int_equal(scrub_by_pages(), SR_CORRUPT);
-    assert_non_null(strstr(err.text, "lacks a link"));
+    assert_non_null(strstr(err.text, "missing link"));
     assert_false(opens(0));
     assert_non_null(strstr(err.text, "a link was removed"));
 }

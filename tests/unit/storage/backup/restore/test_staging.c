@@ -272,7 +272,7 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     (void)apply(source, put_text("one", "more"));
     fixture_finish_compaction(source);
     assert_int_equal(archive_incremental_fail(source, since, &err), SR_REJECTED);
-    assert_non_null(strstr(err.text, "a compaction to revision 6 has removed some of it"));
+    assert_non_null(strstr(err.text, "compaction to revision 6 has removed required history"));
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
     struct sr_archive_info info;
     struct sr_buf later = archive_incremental(source, 6, 0, NULL, 0, 1, &info);
@@ -568,8 +568,7 @@ static void what_is_not_there_is_said(void **state)
     assert_int_equal(archive_incremental_fail(source, 1, &err), SR_NOT_FOUND); /* not flushed */
     fixture_flush(source);
     assert_int_equal(archive_incremental_fail(source, 2, &err), SR_NOT_FOUND);
-    assert_string_equal(err.text,
-                        "write an archive: read changes since revision 2: nothing changed since");
+    assert_string_equal(err.text, "write an archive: read changes since revision 2: no changes");
     assert_int_equal(archive_incremental_fail(source, 3, &err), SR_INVALID);
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
 }

@@ -136,12 +136,12 @@ static void an_entry_of_the_free_list_without_a_count_is_damage(void **state)
     (void)state;
     put_leaf(FREE, &transaction, sizeof(transaction), 0, 0, 0);
     assert_int_equal(check(&err), SR_CORRUPT);
-    assert_non_null(strstr(err.text, "a damaged entry"));
+    assert_non_null(strstr(err.text, "corrupt free list entry"));
     put_metas(1, PAGES - 1); /* the same, where its value has a page of its own */
     put64(put_leaf(FREE, &transaction, sizeof(transaction), NODE_BIG, 0, 8), VALUE);
     put_large(VALUE, 1);
     assert_int_equal(check(&err), SR_CORRUPT);
-    assert_non_null(strstr(err.text, "a damaged entry"));
+    assert_non_null(strstr(err.text, "corrupt free list entry"));
 }
 
 /* The file may end before pages that were never written, but not before the end of a value: there
@@ -155,7 +155,7 @@ static void a_large_value_is_in_the_file(void **state)
     put64(put_leaf(TABLE, "a", 1, NODE_BIG, size, 8), VALUE);
     put_large(VALUE, 100001);
     assert_int_equal(check(&err), SR_CORRUPT);
-    assert_non_null(strstr(err.text, "the large value of page 5 is cut off"));
+    assert_non_null(strstr(err.text, "the overflow value at page 5 is truncated"));
 }
 
 int main(void)

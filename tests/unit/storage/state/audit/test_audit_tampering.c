@@ -219,7 +219,7 @@ static void each_change_of_an_export_is_found(void **state)
     for (unsigned i = 0; i < rounds() / KINDS; i++) {
         size_t at = draw(proof.size);
         proof.data[at] ^= 1;
-        assert_says(verify(&proof, rows, ALONE, &err), &err, "in the proof");
+        assert_says(verify(&proof, rows, ALONE, &err), &err, "in the checkpoint");
         proof.data[at] ^= 1;
     }
 }
@@ -237,7 +237,7 @@ static void a_signature_does_not_hide_a_cut(void **state)
     assert_found(verify_signed(span, rows, TRUE_HEAD, &err), &err, blocks[BLOCKS - 1].first);
     rows[0].size = 0;
     span.base = blocks[0].end;
-    assert_says(verify_signed(span, rows, ALONE, &err), &err, "no entry for its pruning");
+    assert_says(verify_signed(span, rows, ALONE, &err), &err, "no entry records the pruning");
 }
 
 /* ---- At rest ---- */

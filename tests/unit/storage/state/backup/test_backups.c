@@ -195,7 +195,7 @@ static void an_abandoned_claim_is_taken_over_as_it_was_seen(void **state)
     apply_fails(fixture, replacing(claim("a", FULL, 6, 1), 2, 1), SR_API_BACKUP_CLAIMED);
     applied(fixture, replacing(claim("a", FULL, 6, 1), 1, 1));
     assert_catalog(fixture, "epoch 4: claim a/F 2 by 6 r0 s2; chain a/F claimed 2 last 0@0"
-                            " failed: the member that shipped went away;");
+                            " failed: the member running the backup stopped renewing its claim;");
     /* The first one comes back, and is told. */
     apply_fails(fixture, renew(1), SR_API_BACKUP_CLAIM_LOST);
     apply_fails(fixture, complete(1, 9), SR_API_BACKUP_CLAIM_LOST);
