@@ -23,7 +23,7 @@ endforeach()
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-foreach(package libuv openssl lmdb libprotobuf-c libnghttp2 libcyaml libmicrohttpd gnutls libcurl expat libzstd zlib libargon2 libcrypt
+foreach(package libuv openssl lmdb libprotobuf-c libnghttp2 libmicrohttpd gnutls libcurl expat libzstd zlib libargon2 libcrypt
         jansson libisal libarchive libdw raft)
     pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
 endforeach()

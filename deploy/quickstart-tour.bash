@@ -122,8 +122,8 @@ tour_restore() {
     for i in $(all_nodes); do
         wait_until_gone "$i" $stop_within_s || die "tour: n$i does not exit"
     done
-    check 0 '' 'rm -r n?/data n?/kek'
-    check 0 '' 'strongroom keygen --out n1/kek'
+    check 0 '' 'rm -r n?/data n?/master.key'
+    check 0 '' 'strongroom keygen --out n1/master.key'
     check 0 'left out +1 ' "strongroom restore --target other-region --recovery-key recovery.key --at $1 \\
          --config n1/strongroom.yaml 2>&1 | grep 'left out'"
     start_node 1

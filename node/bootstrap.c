@@ -93,7 +93,8 @@ static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
     struct sr_admin_options options = {.listen = config->admin.listen,
                                        .loopback_listen = config->admin.loopback_listen,
                                        .tls = tls.port == NULL ? NULL : &tls,
-                                       .unauthenticated_probes = config->admin.open_probes,
+                                       .unauthenticated_probes =
+                                           config->admin.unauthenticated_probes,
                                        .node_name = config->name,
                                        .zone = sr_config_self(config)->zone,
                                        .cluster_name = config->cluster.name,
@@ -183,12 +184,13 @@ static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEX
     struct sr_bulk_options options = {.target_name = member->name,
                                       .address = member->peer_address,
                                       .purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
-                                      .feature_level = bootstrap->config->cluster.feature_level,
+                                      .feature_level = bootstrap->config->cluster.max_feature_level,
                                       .connect_ms = CONNECT_MS,
                                       .tls = &tls,
                                       .stop = bootstrap->stop};
-    for (unsigned i = 0; i < bootstrap->config->peer.places_count; i++) {
-        const struct sr_config_address_override *override = &bootstrap->config->peer.places[i];
+    for (unsigned i = 0; i < bootstrap->config->peer.address_overrides_count; i++) {
+        const struct sr_config_address_override *override =
+            &bootstrap->config->peer.address_overrides[i];
         if (strcmp(override->name, member->name) == 0) {
             options.address = override->peer_address;
         }
@@ -228,7 +230,7 @@ static int persist(struct bootstrap *bootstrap, struct sr_err *err)
     return status;
 }
 
-/* @may_create: cluster.bootstrap_delay_ms has elapsed. */
+/* @may_create: cluster.bootstrap_delay has elapsed. */
 static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err *err)
 {
     struct sr_bootstrap_rules *rules = &bootstrap->rules;

@@ -45,7 +45,7 @@ bool sr_clock_check(const struct sr_config *config)
     static const atomic_bool never;
     struct sr_tls_files tls = sr_tls_files_of(&config->peer.tls);
     struct sr_bulk_options probe = {.purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
-                                    .feature_level = config->cluster.feature_level,
+                                    .feature_level = config->cluster.max_feature_level,
                                     .connect_ms = CONNECT_MS,
                                     .tls = &tls,
                                     .stop = &never};

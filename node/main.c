@@ -242,11 +242,12 @@ static void log_config_warnings(const struct sr_config *config)
         sr_log(SR_LOG_WARN, "node", "any client may remove members and drain nodes",
                "hint=\"list the administrators in cluster.administrators\"");
     }
-    for (unsigned i = 0; i < config->peer.places_count; i++) {
+    for (unsigned i = 0; i < config->peer.address_overrides_count; i++) {
         sr_log(SR_LOG_WARN, "node", "the address of a member is set by hand",
                "member=%s address=%s hint=\"tell the cluster with strongroom member update, then "
-               "remove it from peer.places\"",
-               config->peer.places[i].name, config->peer.places[i].peer_address);
+               "remove it from peer.address_overrides\"",
+               config->peer.address_overrides[i].name,
+               config->peer.address_overrides[i].peer_address);
     }
 }
 
@@ -261,7 +262,7 @@ static int run_node(struct sr_config *config)
     }
     log_config_warnings(config);
     handle_signals();
-    sr_descriptors_raise(config->client.connections_max);
+    sr_descriptors_raise(config->client.max_connections);
     for (;;) {
         bool restart = false;
         int code = run_once(sr_reload_config(), &restart);

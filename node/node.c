@@ -98,8 +98,8 @@ static int open_client_loops(struct sr_node *node, struct sr_err *err)
         .listen = node->config->client.listen,
         .tls = &tls,
         .loop_count = node->loop_count,
-        .request_bytes_max = node->config->client.request_bytes_max,
-        .connections_max = sr_descriptors_for(node->config->client.connections_max),
+        .request_bytes_max = node->config->client.max_request_bytes,
+        .connections_max = sr_descriptors_for(node->config->client.max_connections),
     };
     int status = sr_rpc_open(&options, &node->rpc, err);
     if (status != SR_OK) {
@@ -114,7 +114,7 @@ static void start_snapshots(struct sr_node *node)
         .config = node->config,
         .dir = &node->dir,
         .store = node->store,
-        .feature_level = node->config->cluster.feature_level,
+        .feature_level = node->config->cluster.max_feature_level,
         .tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)},
         .on_complete = on_snapshot_complete,
         .arg = node,
@@ -125,7 +125,7 @@ static void start_snapshots(struct sr_node *node)
 /* The retained log takes at most a quarter of its disk: no compaction or delete would free it. */
 static uint64_t log_keep_bytes(const struct sr_node *node)
 {
-    uint64_t configured = node->config->storage.log_keep_bytes;
+    uint64_t configured = node->config->raft.log_retention_bytes;
     struct statvfs vfs;
     if (statvfs(node->dir.log_path, &vfs) != 0 || vfs.f_blocks == 0) {
         return configured;
@@ -144,20 +144,20 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .self = node->dir.member_id,
         .peer_listen = config->peer.listen,
         .peer_tls = &tls,
-        .election_timeout_ms = config->peer.election_timeout_ms,
-        .rollback_timeout_ms = config->peer.rollback_timeout_ms,
-        .commit_delay_ms = config->peer.commit_delay_ms,
-        .tick_ms = config->peer.tick_ms,
+        .election_timeout_ms = config->raft.election_timeout_ms,
+        .rollback_timeout_ms = config->raft.rollback_timeout_ms,
+        .commit_delay_ms = config->raft.commit_delay_ms,
+        .tick_ms = config->raft.tick_interval_ms,
         .log = node->log,
         .log_state = node->log_state,
         .store = node->store,
         .origins = &node->origins,
-        .feature_level = config->cluster.feature_level,
+        .feature_level = config->cluster.max_feature_level,
         .incarnation = node->dir.incarnation,
         .initial_incarnations = node->dir.initial.values,
         .initial_incarnation_count = node->dir.initial.count,
         .log_retention_bytes = log_keep_bytes(node),
-        .log_retention_entries = config->storage.log_keep_entries,
+        .log_retention_entries = config->raft.log_retention_entries,
         .joins = config->cluster.joined,
         .on_failure = on_failure,
         .on_bulk = on_bulk,
@@ -240,7 +240,7 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
 {
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_ADMIN)};
     struct sr_admin_options options = node->pages;
-    options.unauthenticated_probes = node->config->admin.open_probes;
+    options.unauthenticated_probes = node->config->admin.unauthenticated_probes;
     options.tls = tls.port == NULL ? NULL : &tls;
     sr_sealed_close_port();
     int status = sr_admin_start(&options, &node->admin, err);

@@ -174,7 +174,7 @@ static int check_backup(struct sr_err *first, const struct sr_config_backup *bac
     for (unsigned i = 0; i < backup->recovery_keys_count; i++) {
         struct sr_recovery_public key;
         if (sr_recovery_public_read(backup->recovery_keys[i], &key, &err) != SR_OK) {
-            found += report(first, "offsite.recovery_keys", err.text);
+            found += report(first, "backup.recovery_keys", err.text);
         }
     }
     struct sr_credentials *credentials = sr_secret_alloc(sizeof(*credentials));
@@ -183,11 +183,11 @@ static int check_backup(struct sr_err *first, const struct sr_config_backup *bac
         struct sr_credentials_source source = {.file = target->credentials_file,
                                                .profile = target->profile};
         if (source.file != NULL && sr_credentials_load(&source, credentials, &err) != SR_OK) {
-            found += report(first, "offsite.targets", err.text);
+            found += report(first, "backup.targets", err.text);
         }
         if (target->ca_file != NULL && access(target->ca_file, R_OK) != 0) {
             sr_err_errno(&err, SR_IO, errno, "ca_file %s", target->ca_file);
-            found += report(first, "offsite.targets", err.text);
+            found += report(first, "backup.targets", err.text);
         }
     }
     sr_secret_free(credentials, sizeof(*credentials));
@@ -209,8 +209,8 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
     if (config->admin.tls != NULL) {
         found += check_tls(first, config, SR_PORT_ADMIN, depth);
     }
-    if (config->offsite != NULL) {
-        found += check_backup(first, config->offsite);
+    if (config->backup != NULL) {
+        found += check_backup(first, config->backup);
     }
     if (!sr_datadir_is_locked(config->data_dir)) {
         found += check_port(first, "client.listen", config->client.listen);

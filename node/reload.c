@@ -86,7 +86,9 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
         return sr_err_set(err, SR_INVALID, "data_dir: it cannot change while the node runs");
     }
     /* The master key need not be at hand while the node runs. */
-    bool has_new_source = sr_settings_have(&changes->applied, "kek_");
+    bool has_new_source = sr_settings_have(&changes->applied, "encryption.master_key.file") ||
+                          sr_settings_have(&changes->applied, "encryption.master_key.command") ||
+                          sr_settings_have(&changes->applied, "encryption.master_key.credential");
     if (sr_preflight(generation->file,
                      has_new_source ? SR_PREFLIGHT_MASTER_KEY : SR_PREFLIGHT_FILES, err) > 0) {
         return SR_INVALID;
@@ -104,8 +106,8 @@ static void configure(struct sr_node *node, struct generation *generation)
     newest = generation;
     results.zone = sr_config_self(config)->zone;
     sr_log_set(config->log.level, config->log.format);
-    sr_descriptors_raise(config->client.connections_max);
-    sr_rpc_set_connections_max(node->rpc, sr_descriptors_for(config->client.connections_max));
+    sr_descriptors_raise(config->client.max_connections);
+    sr_rpc_set_connections_max(node->rpc, sr_descriptors_for(config->client.max_connections));
     sr_node_configure_services(node, &generation->services);
     sr_controller_loop_configure(node->controller, config);
     sr_snapshots_configure(node->snapshots, config);
@@ -124,14 +126,14 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
         return status;
     }
     if (sr_backups_keys_differ(node->backups, prepared->backups) &&
-        !sr_settings_have(applied, "offsite.recovery_keys")) {
-        sr_settings_add(applied, "offsite.recovery_keys");
+        !sr_settings_have(applied, "backup.recovery_keys")) {
+        sr_settings_add(applied, "backup.recovery_keys");
     }
     if (applied->count > 0) {
         configure(node, prepared->generation);
         prepared->generation = NULL;
     }
-    if (sr_settings_have(applied, "offsite")) {
+    if (sr_settings_have(applied, "backup")) {
         sr_backups_switch(node->backups, prepared->backups);
         prepared->backups = NULL;
     }

@@ -86,9 +86,9 @@ static bool check_master_key(struct sr_restart_check *check, struct sr_err *find
         *finding = check->key_finding; /* check_config reports the file */
         return true;
     }
-    bool is_command = config->kek_command != NULL;
-    uint64_t interval_ms = is_command ? config->keys.master_check_ms : 0;
-    if (config->kek_credential != NULL || (is_command && interval_ms == 0)) {
+    bool is_command = config->master_key_command != NULL;
+    uint64_t interval_ms = is_command ? config->encryption.master_key_check_interval_ms : 0;
+    if (config->master_key_credential != NULL || (is_command && interval_ms == 0)) {
         check->key_finding = (struct sr_err){0};
     } else if (check->key_checked_ms == 0 || now_ms - check->key_checked_ms >= interval_ms) {
         check->key_checked_ms = now_ms;

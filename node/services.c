@@ -143,11 +143,11 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .passwords = node->passwords,
         .login_rules = sr_login_rules_of(config),
         .audit = sr_audit_policy_of(config),
-        .request_bytes_max = config->client.request_bytes_max,
+        .request_bytes_max = config->client.max_request_bytes,
         .request_timeout_ms = config->client.request_timeout_ms,
         .administrators = config->cluster.administrators,
         .administrator_count = config->cluster.administrators_count,
-        .zone_failure_tolerance = (int)config->cluster.zones_min,
+        .zone_failure_tolerance = (int)config->cluster.zone_failure_tolerance,
         .progress = sr_node_progress,
         .feature_level = get_feature_level,
         .backup_status = get_backup_view,
@@ -163,7 +163,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .sealing = sr_seal_flag(),
         .certificates = node->certificates,
         .watch_metrics = &node->watch_metrics,
-        .watch_progress_interval_ms = config->client.watch_progress_ms,
+        .watch_progress_interval_ms = config->client.watch_progress_interval_ms,
         .arg = node,
     };
 }
@@ -184,7 +184,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
     struct sr_probes_options probes = {
         .cluster_id = node->dir.cluster_id,
         .self = node->dir.member_id,
-        .feature_level = config->cluster.feature_level,
+        .feature_level = config->cluster.max_feature_level,
         .tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)},
         .origins = &node->origins};
     node->probes = sr_probes_new(&probes);

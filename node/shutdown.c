@@ -47,7 +47,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     /* The only member has no better way to stop. */
     if (membership->n_members > 1 && sr_cluster_member(membership, self) != NULL) {
         check.rule = sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
-                                       (int)config->cluster.zones_min, check.reason);
+                                       (int)config->cluster.zone_failure_tolerance, check.reason);
     }
     check.should_wait = check.rule == SR_RULE_QUORUM && info.leader != 0 &&
                         sr_restart_lock_holder(membership, self) != NULL;
@@ -58,7 +58,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
 void sr_shutdown(const struct sr_config *config, uint64_t self, struct sr_store *store,
                  struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock)
 {
-    unsigned timeout_ms = 2 * config->peer.election_timeout_ms;
+    unsigned timeout_ms = 2 * config->raft.election_timeout_ms;
     struct stop_check check = check_stop(config, self, store, consensus);
     if (waits_for_lock && check.should_wait) {
         sr_log(SR_LOG_WARN, "node", "waiting for the restart lock before stopping",

@@ -20,7 +20,7 @@
 static int check_feature_level(const struct sr_config *config, struct sr_store *store,
                                struct sr_err *err)
 {
-    unsigned level = config->cluster.feature_level;
+    unsigned level = config->cluster.max_feature_level;
     unsigned needed = sr_store_feature_level(store);
     if (level >= needed) {
         return SR_OK;
@@ -56,22 +56,22 @@ static struct sr_install_options options_of(const struct sr_config *config,
         .must_exist = dir->started,
         .check_bytes_max = check_bytes_max,
         .memory_bytes = sr_budgets_memory(),
-        .map_bytes = config->storage.map_bytes,
+        .map_bytes = config->storage.max_db_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
         .index_buffer_entries_max =
-            sr_budget_cap(SR_BUDGET_INDEX_BUFFER, config->storage.unindexed_entries),
+            sr_budget_cap(SR_BUDGET_INDEX_BUFFER, config->storage.index_buffer_entries),
         .memtable_bytes_max = sr_budget_cap(SR_BUDGET_MEMTABLE, config->storage.memtable_bytes),
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .quota_bytes = config->storage.quota_bytes,
-        .feature_level = config->cluster.feature_level,
+        .feature_level = config->cluster.max_feature_level,
     };
     struct sr_raftlog_options log = {
         .dir = dir->log_path,
         .keyring = dir->keyring,
         .cluster_id = dir->cluster_id,
         .member_id = dir->member_id,
-        .is_buffered = config->storage.log_buffered,
-        .segment_bytes = config->storage.log_segment_bytes,
+        .is_buffered = config->raft.log_buffered_io,
+        .segment_bytes = config->raft.log_segment_bytes,
         .check_bytes_max = check_bytes_max,
     };
     return (struct sr_install_options){.store = store, .log = log};

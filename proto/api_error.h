@@ -139,10 +139,10 @@ enum sr_grpc_code {
     X(INVALID_TOKEN, UNAUTHENTICATED, "etcdserver: invalid auth token")                            \
     X(LOGINS_BUSY, UNAVAILABLE, "strongroom: too many passwords wait to be checked: try again")    \
     X(AUTH_PENDING, UNAVAILABLE,                                                                   \
-      "strongroom: this node has login.required, and the leader has not enabled authentication "   \
+      "strongroom: this node has auth.required, and the leader has not enabled authentication "    \
       "yet: try again")                                                                            \
     X(AUTH_REQUIRED, FAILED_PRECONDITION,                                                          \
-      "strongroom: authentication cannot be disabled while login.required is set")                 \
+      "strongroom: authentication cannot be disabled while auth.required is set")                  \
     X(USERS_FULL, RESOURCE_EXHAUSTED,                                                              \
       "strongroom: users, roles and permissions take more than 768 KiB together")                  \
     X(USER_NAME_TOO_LONG, INVALID_ARGUMENT,                                                        \
@@ -178,7 +178,7 @@ enum sr_grpc_code {
     X(STREAM_SORT, UNIMPLEMENTED, "RangeStream does not support custom sort orders")               \
     X(STREAM_FILTER, UNIMPLEMENTED, "RangeStream does not support revision filters")               \
     X(NO_DOWNGRADE, UNIMPLEMENTED,                                                                 \
-      "strongroom: nodes of an older version can join at any time that cluster.feature_level "     \
+      "strongroom: nodes of an older version can join at any time that cluster.max_feature_level " \
       "allows: nothing has to be prepared")                                                        \
     X(TOO_MANY_LEASES, RESOURCE_EXHAUSTED, "strongroom: a cluster has at most 1048576 leases")     \
     X(EXPORT_DENIED, PERMISSION_DENIED,                                                            \

@@ -12,7 +12,7 @@
 /* etcd limits keys only by the request size. Vault needs about 60 bytes for each part of a path,
  * and an S3 object name has up to 1,024. Keys of more than 465 bytes cost more (decision 0086). */
 #define SR_KEY_BYTES_MAX 32768
-/* The size of one replicated command: the default of client.request_bytes_max, which is that of
+/* The size of one replicated command: the default of client.max_request_bytes, which is that of
  * etcd's --max-request-bytes, and its highest value (decision 0087). Kubernetes needs 3 MiB. */
 #define SR_REQUEST_BYTES_MAX     (1536 * 1024)
 #define SR_REQUEST_BYTES_CEILING (3584 * 1024)
@@ -157,7 +157,7 @@
 /* How long a call waits for consensus, without reading. etcd: 5 s and two election timeouts. */
 #define SR_REQUEST_TIMEOUT_MS 5000
 
-/* The default of peer.rollback_timeout_ms (decision 0025). */
+/* The default of raft.rollback_timeout (decision 0025). */
 #define SR_ROLLBACK_TIMEOUT_MS 10000
 
 /* ---- Peers ---- */

@@ -98,7 +98,7 @@ data:
         zone: c
       name: records
     data_dir: /var/lib/strongroom/data
-    kek_file: /etc/strongroom/master.key
+    encryption.master_key.file: /etc/strongroom/master.key
     login:
       password_classes: 3
       password_length: 12
@@ -148,7 +148,7 @@ data:
         zone: c
       name: records
     data_dir: /var/lib/strongroom/data
-    kek_file: /etc/strongroom/master.key
+    encryption.master_key.file: /etc/strongroom/master.key
     login:
       password_classes: 3
       password_length: 12
@@ -198,7 +198,7 @@ data:
         zone: c
       name: records
     data_dir: /var/lib/strongroom/data
-    kek_file: /etc/strongroom/master.key
+    encryption.master_key.file: /etc/strongroom/master.key
     login:
       password_classes: 3
       password_length: 12

@@ -23,7 +23,7 @@ static const struct sr_family rpc_families[] = {
         "Requests and answers that were ended because they came or went too slowly."),
     RPC(COUNTER, accepted, "client_connections_accepted_total", "Connections accepted."),
     RPC(COUNTER, rejected, "client_connections_rejected_total",
-        "Connections refused over client.connections_max."),
+        "Connections refused over client.max_connections."),
     RPC(COUNTER, failed_handshakes, "client_handshakes_failed_total",
         "Connections that ended before TLS and HTTP/2 were up."),
     RPC(COUNTER, received_bytes, "client_received_bytes_total", "Bytes received from clients."),

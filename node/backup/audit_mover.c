@@ -78,8 +78,8 @@ static int find_backed_up(const struct sr_config_backup *config,
 {
     *ret = config->targets_count > 0 ? UINT64_MAX : 0;
     for (unsigned i = 0; i < config->targets_count; i++) {
-        uint64_t has =
-            sr_backup_audit_until(catalog, config->targets[i].name, config->changes_every_ms > 0);
+        uint64_t has = sr_backup_audit_until(catalog, config->targets[i].name,
+                                             config->incremental_interval_ms > 0);
         *ret = has < *ret ? has : *ret;
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
@@ -155,9 +155,9 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     char name[SR_TARGET_NAME_MAX];
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     struct sr_buf file = {0};
-    if (config->lock != SR_TARGET_LOCK_NONE) {
+    if (config->object_lock_mode != SR_TARGET_LOCK_NONE) {
         options.retain_until_ms =
-            context->env.wall_ms(context->env.arg) + config->lock_days * DAY_MS;
+            context->env.wall_ms(context->env.arg) + config->object_lock_days * DAY_MS;
     }
     sr_audit_segment_name(&segment, name);
     sr_fingerprint(move->secret->public_key, fingerprint);

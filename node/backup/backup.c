@@ -322,8 +322,8 @@ int sr_backup_create(struct sr_backup *backup, struct sr_err *err)
         return sr_err_set(err, SR_AGAIN, "the cluster has no archive secret yet");
     }
     backup->started_ms = context->env.wall_ms(context->env.arg);
-    if (backup->config->lock != SR_TARGET_LOCK_NONE) {
-        backup->locked_until_ms = backup->started_ms + backup->config->lock_days * DAY_MS;
+    if (backup->config->object_lock_mode != SR_TARGET_LOCK_NONE) {
+        backup->locked_until_ms = backup->started_ms + backup->config->object_lock_days * DAY_MS;
     }
     status = sr_key_uploader_ensure(backup->keys, backup->kind == SR_ARCHIVE_FULL, err);
     backup->is_target_error = status != SR_OK;

@@ -121,7 +121,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .on_full_backup = on_full_backup,
                                 .arg = backups};
     struct sr_backup_scheduler_options scheduler = {
-        .config = config->offsite,
+        .config = config->backup,
         .cluster_name = config->cluster.name,
         .member_name = config->name,
         .cluster_id = dir->cluster_id,
@@ -130,7 +130,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
         .env = env,
     };
     struct sr_restore_tests_options tests = {
-        .config = config->offsite,
+        .config = config->backup,
         .member_name = config->name,
         .cluster_id = dir->cluster_id,
         .member_id = dir->member_id,
@@ -148,7 +148,7 @@ int sr_backups_prepare(struct sr_backups *backups, const struct sr_config *confi
                        struct sr_backups_setup **ret, struct sr_err *err)
 {
     struct sr_backups_setup *setup = sr_zalloc(sizeof(*setup));
-    if (config->offsite != NULL && open_both(backups, config, setup, err) != SR_OK) {
+    if (config->backup != NULL && open_both(backups, config, setup, err) != SR_OK) {
         sr_backups_discard(setup);
         return sr_err_prefix(err, "offsite");
     }

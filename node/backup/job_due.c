@@ -111,7 +111,7 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
 static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     int64_t since = 0;
-    uint64_t interval_ns = job->context->config->changes_every_ms * UINT64_C(1000000);
+    uint64_t interval_ns = job->context->config->incremental_interval_ms * UINT64_C(1000000);
     return job_since(job, catalog, &since) &&
            (sr_store_revision(job->context->store) > since ||
             sr_store_audit_span(job->context->store).head.number >

@@ -7,7 +7,7 @@
  *
  *   full backups         those that the retention rules do not keep
  *   incremental backups  the oldest, if no restore needs them (retention.h) and they are older
- *                        than changes_days
+ *                        than incremental_days
  *   strays               full backups that are in no catalogue, because their claim was lost
  *
  * Backups that another key signed, or that are older than our chain, are never touched.
@@ -106,8 +106,8 @@ static void list_entries(struct prune *prune)
 static bool is_locked(const struct prune *prune, const struct sr_target_object *object)
 {
     const struct sr_config_target *config = prune->job->config;
-    return config->lock != SR_TARGET_LOCK_NONE &&
-           object->modified_ms + config->lock_days * DAY_MS >= prune->now_ms;
+    return config->object_lock_mode != SR_TARGET_LOCK_NONE &&
+           object->modified_ms + config->object_lock_days * DAY_MS >= prune->now_ms;
 }
 
 /* Backups up to this sequence are older than our chain. They were found when the chain began. Or
@@ -147,7 +147,7 @@ static int each_orphan(void *arg, const struct sr_target_object *object, struct 
 
 static bool is_expired(const struct prune *prune, const struct sr_target_object *object)
 {
-    uint64_t days = prune->job->context->config->retention.changes_days;
+    uint64_t days = prune->job->context->config->retention.incremental_days;
     return object->modified_ms > 0 && object->modified_ms + days * DAY_MS < prune->now_ms &&
            !is_locked(prune, object);
 }

@@ -131,12 +131,12 @@ static void keep_periods(struct sr_retained *list, size_t count, enum period per
     }
 }
 
-/* The full backup that the incremental ones of the last changes_days need; @count: none is that
+/* The full backup that the incremental ones of the last incremental_days need; @count: none is that
  * old. */
 static size_t find_base(const struct sr_config_backup *config, const struct sr_retained *list,
                         size_t count, uint64_t now_ms)
 {
-    uint64_t window_ms = config->retention.changes_days * DAY_MS;
+    uint64_t window_ms = config->retention.incremental_days * DAY_MS;
     for (size_t i = count; i > 0; i--) {
         if (is_good(&list[i - 1]) && list[i - 1].time_ms + window_ms <= now_ms) {
             return i - 1;

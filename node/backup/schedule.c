@@ -24,16 +24,16 @@ static uint64_t mix_bits(uint64_t id)
 void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backup *config,
                       uint64_t cluster_id)
 {
-    *schedule = (struct sr_schedule){.interval_ms = config->every_ms};
-    for (unsigned i = 0; i < config->times_count; i++) {
-        int seconds = sr_config_time_of_day(config->times[i]);
+    *schedule = (struct sr_schedule){.interval_ms = config->full_interval_ms};
+    for (unsigned i = 0; i < config->full_times_count; i++) {
+        int seconds = sr_config_time_of_day(config->full_times[i]);
         sr_check(seconds >= 0);
         schedule->times_ms[i] = (uint32_t)seconds * 1000;
     }
-    schedule->times_count = config->times_count;
+    schedule->times_count = config->full_times_count;
     sr_check(schedule->times_count > 0 || schedule->interval_ms > 0);
     uint64_t period_ms = schedule->times_count > 0 ? DAY_MS : schedule->interval_ms;
-    uint64_t jitter_ms = config->spread_ms < period_ms ? config->spread_ms : period_ms - 1;
+    uint64_t jitter_ms = config->jitter_ms < period_ms ? config->jitter_ms : period_ms - 1;
     schedule->shift_ms = mix_bits(cluster_id) % (jitter_ms + 1);
 }
 

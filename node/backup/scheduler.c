@@ -68,7 +68,7 @@ static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job 
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), JOB_NICE);
     uint64_t tick_ms = JOB_TICK_MS;
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
-        tick_ms = min_u64(tick_ms, scheduler->context.config->changes_every_ms);
+        tick_ms = min_u64(tick_ms, scheduler->context.config->incremental_interval_ms);
     }
     while (wait_for_tick(scheduler, tick_ms)) {
         sr_backup_job_step(job);

@@ -17,8 +17,8 @@ Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
 {
     Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
     policy.enabled = config->audit.enabled;
-    policy.read_prefixes = config->audit.reads;
-    policy.n_read_prefixes = config->audit.reads_count;
+    policy.read_prefixes = config->audit.read_prefixes;
+    policy.n_read_prefixes = config->audit.read_prefixes_count;
     policy.retention_ms = config->audit.retention_ms;
     return policy;
 }
@@ -35,8 +35,8 @@ static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr
     for (size_t i = 0; i < state->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
         const char *name =
             i < state->n_chain ? state->chain[i]->target : config->targets[i - state->n_chain].name;
-        uint64_t backed_up =
-            sr_backup_audit_until(state, name, config == NULL || config->changes_every_ms > 0);
+        uint64_t backed_up = sr_backup_audit_until(
+            state, name, config == NULL || config->incremental_interval_ms > 0);
         until = backed_up < until ? backed_up : until;
     }
     strongroom__backup_catalog__free_unpacked(state, NULL);
@@ -69,7 +69,7 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
         (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
     } else if (state->policy->enabled &&
                (state->expired == 0 || state->expired_by != self || is_single_member(store))) {
-        uint64_t until = backed_up_until(config->offsite, store);
+        uint64_t until = backed_up_until(config->backup, store);
         until = state->expired > 0 && state->expired < until ? state->expired : until;
         /* Entries expire by the earliest possible time, and are misdated only beyond the latest. */
         struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());

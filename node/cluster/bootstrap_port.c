@@ -76,7 +76,7 @@ static int listen_and_run(struct sr_bootstrap_port *port, const struct sr_tls_fi
         .member_count = 1,
         .listen = port->config->peer.listen,
         .tls = tls,
-        .feature_level = port->config->cluster.feature_level,
+        .feature_level = port->config->cluster.max_feature_level,
         .events = {.respond = respond},
         .arg = port,
     };

@@ -48,7 +48,7 @@ const char *sr_bootstrap_saw_member(struct sr_bootstrap_rules *rules, size_t mem
         return "its cluster.name or the names in its cluster.members differ from this node's";
     }
     rules->round[member] = response->incarnation;
-    return response->incarnation == 0 ? "its cluster.bootstrap_delay_ms has not elapsed" : NULL;
+    return response->incarnation == 0 ? "its cluster.bootstrap_delay has not elapsed" : NULL;
 }
 
 void sr_bootstrap_end_round(struct sr_bootstrap_rules *rules)

@@ -142,7 +142,7 @@ static void trim_log(const struct sr_controller_loop_options *options)
     const struct sr_config *config = options->config;
     int64_t free_bytes = sr_gauge_read(&sr_store_metrics(options->store)->disk_free_bytes);
     if ((uint64_t)free_bytes < config->storage.disk_reserve_bytes &&
-        sr_raftlog_disk_bytes(options->log) > TRIM_SEGMENTS * config->storage.log_segment_bytes) {
+        sr_raftlog_disk_bytes(options->log) > TRIM_SEGMENTS * config->raft.log_segment_bytes) {
         (void)sr_consensus_truncate_log(options->consensus, sr_store_durable_index(options->store));
     }
 }
@@ -187,12 +187,12 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
         .self = options->self,
         .initial_members = &loop->initial_members,
         .store = options->store,
-        .feature_level = config->cluster.feature_level,
+        .feature_level = config->cluster.max_feature_level,
         .incarnation = options->incarnation,
-        .backup = config->offsite != NULL,
-        .check_interval_ms = config->cluster.replica_check_ms,
-        .history_retention_ms = config->storage.keep_history_ms,
-        .history_retention_revisions = config->storage.keep_history_revisions,
+        .backup = config->backup != NULL,
+        .check_interval_ms = config->cluster.consistency_check_interval_ms,
+        .history_retention_ms = config->storage.history_retention_ms,
+        .history_retention_revisions = config->storage.history_retention_revisions,
         .preferred_zones = (const char *const *)config->cluster.preferred_zones,
         .preferred_zone_count = config->cluster.preferred_zones_count,
         .env = {.now_ms = now_ms,

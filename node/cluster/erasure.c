@@ -146,7 +146,7 @@ static void complete(const struct sr_controller_loop_options *node,
     Strongroom__ErasureEntry unlisted = STRONGROOM__ERASURE_ENTRY__INIT;
     struct sr_key_holders holders;
     sr_erasure_holders(node->store, state, &holders);
-    if (!has_all_targets(node->config->offsite, &holders)) {
+    if (!has_all_targets(node->config->backup, &holders)) {
         return;
     }
     unlisted.number = holders.completed;

@@ -43,9 +43,9 @@ void sr_initial_members_to_options(const struct sr_config *config,
                                                   .zone = sorted[i]->zone,
                                                   .peer_address = sorted[i]->peer_address};
     }
-    ret->override_count = config->peer.places_count;
+    ret->override_count = config->peer.address_overrides_count;
     for (size_t i = 0; i < ret->override_count; i++) {
-        const struct sr_config_address_override *override = &config->peer.places[i];
+        const struct sr_config_address_override *override = &config->peer.address_overrides[i];
         ret->overrides[i] =
             (struct sr_consensus_address_override){override->name, override->peer_address};
     }

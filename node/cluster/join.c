@@ -88,7 +88,7 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     request.client_urls = self->client_urls;
     request.n_client_urls = self->client_urls_count;
     request.token = (ProtobufCBinaryData){token->size, token->data};
-    request.feature_level = config->cluster.feature_level;
+    request.feature_level = config->cluster.max_feature_level;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST;
     envelope.join_request = &request;
@@ -134,7 +134,7 @@ static int join_via_member(const struct sr_config *config, const char *address,
                                      .crl_warns = config->peer.tls.crl_warns};
     struct sr_bulk_options options = {.address = address,
                                       .purpose = STRONGROOM__HELLO__PURPOSE__JOIN,
-                                      .feature_level = config->cluster.feature_level,
+                                      .feature_level = config->cluster.max_feature_level,
                                       .tls = &tls,
                                       .stop = &never_stop};
     struct sr_bulk *bulk = NULL;

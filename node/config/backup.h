@@ -28,18 +28,18 @@ struct sr_config_target {
     char *acl;
     enum sr_target_sse sse;
     char *sse_kms_key;
-    enum sr_target_lock lock;
-    unsigned lock_days;
+    enum sr_target_lock object_lock_mode;
+    unsigned object_lock_days;
     char *subject_keys_url; /* where the subjects' keys go; NULL: to url */
     bool checksum_sha256;
     char *proxy;
     char *ca_file;
-    unsigned parts_parallel;
+    unsigned upload_concurrency;
     uint64_t part_bytes;
     uint64_t bytes_per_second; /* 0: no limit */
     unsigned connect_timeout_ms;
     unsigned stall_timeout_ms;
-    unsigned attempts;
+    unsigned max_attempts;
 };
 
 struct sr_config_backup {
@@ -47,31 +47,32 @@ struct sr_config_backup {
     unsigned targets_count;
     char **recovery_keys; /* files with public keys */
     unsigned recovery_keys_count;
-    char **regions_allowed;
-    unsigned regions_allowed_count;
-    char **times; /* "HH:MM", UTC, ascending; none: every_ms says when */
-    unsigned times_count;
-    uint64_t every_ms;  /* 0: times say when; default: five a day */
-    uint64_t spread_ms; /* a cluster adds a fixed part of this, its own, to all of its times */
-    uint64_t changes_every_ms;
+    char **allowed_regions;
+    unsigned allowed_regions_count;
+    char **full_times; /* "HH:MM", UTC, ascending; none: full_interval_ms says when */
+    unsigned full_times_count;
+    uint64_t full_interval_ms; /* 0: times say when; default: five a day */
+    uint64_t jitter_ms; /* a cluster adds a fixed part of this, its own, to all of its times */
+    uint64_t incremental_interval_ms;
     uint64_t claim_timeout_ms;
-    bool drill;              /* test that backups can be restored */
-    uint64_t drill_every_ms; /* the shortest time between two such tests of a target */
+    bool restore_test_enabled; /* test that backups can be restored */
+    uint64_t
+        restore_test_min_interval_ms; /* the shortest time between two such tests of a target */
     struct {
         unsigned last;
         unsigned daily;
         unsigned monthly;
         unsigned yearly;
-        unsigned changes_days;
+        unsigned incremental_days;
     } retention;
 };
 
 /* The settings to open target @from with. Texts are borrowed from the configuration. */
-struct sr_target_config sr_config_target_of(const struct sr_config_backup *offsite,
+struct sr_target_config sr_config_target_of(const struct sr_config_backup *backup,
                                             const struct sr_config_target *from);
 
 /* Open its subject_keys_url, as sr_target_open. Without one, @ret stays unchanged. */
-int sr_config_open_subject_keys(const struct sr_config_backup *offsite,
+int sr_config_open_subject_keys(const struct sr_config_backup *backup,
                                 const struct sr_config_target *from, struct sr_target **ret,
                                 struct sr_err *err);
 

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Loads a configuration in steps. The first one that fails ends it:
+ * Loads a configuration. The first step that fails ends the load:
  *
- *   source.c     read the file and note the line of each field
- *   numbers.c    check the ranges of numbers
- *   schema.c     fill struct sr_config; parse_error.c says why that failed
- *   numbers.c    set what was not given
- *   config.c     derive the member IDs and the hash of the names
- *   validate.c   check names, addresses and what has to fit together
+ *   source.c     parse the file, and record the line of each field
+ *   load.c       check each field against schema.c, and fill struct sr_config
+ *   config.c     derive the cluster and member IDs
+ *   validate.c   check the rules that involve several fields
  */
 #include "node/config/config.h"
 
@@ -19,7 +17,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
-#include "node/config/schema.h"
+#include "node/config/load.h"
 #include "node/config/validate.h"
 #include "storage/encryption/name_cipher.h"
 
@@ -75,17 +73,12 @@ static void derive_ids(struct sr_config *config)
 static int load_source(const struct sr_config_source *source, struct sr_config **ret,
                        struct sr_err *err)
 {
-    if (sr_config_check_numbers(source, err) != SR_OK) {
-        return SR_INVALID;
+    struct sr_config *config = sr_zalloc(sizeof(*config));
+    int status = sr_config_fill(source, config, err);
+    if (status == SR_OK) {
+        derive_ids(config);
+        status = sr_config_validate(source, config, err);
     }
-    struct sr_config *config = NULL;
-    int status = sr_config_schema_load(source, &config, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    sr_config_apply_defaults(source, config);
-    derive_ids(config);
-    status = sr_config_validate(source, config, err);
     if (status != SR_OK) {
         sr_config_free(config);
         return status;
@@ -102,16 +95,10 @@ int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err)
         status = load_source(&source, ret, err);
     }
     sr_config_source_close(&source);
-    if (status == SR_OK && (*ret)->keys.openssl_only) {
-        sr_name_cipher_use_only_openssl(); /* here, so that it also applies to every offline command
-                                            */
+    if (status == SR_OK && (*ret)->encryption.openssl_only) {
+        sr_name_cipher_use_only_openssl(); /* here, so that offline commands obey it too */
     }
     return status;
-}
-
-void sr_config_free(struct sr_config *config)
-{
-    sr_config_schema_free(config);
 }
 
 static void free_member(struct sr_config_member *member)
@@ -144,7 +131,7 @@ void sr_config_set_members(struct sr_config *config, struct sr_config_member *me
 unsigned sr_config_client_threads(const struct sr_config *config, unsigned max)
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned count = config->client.loops != 0 ? config->client.loops : (unsigned)cores / 2;
+    unsigned count = config->client.threads != 0 ? config->client.threads : (unsigned)cores / 2;
     return count < 1 ? 1 : count > max ? max : count;
 }
 
@@ -160,6 +147,6 @@ const struct sr_config_member *sr_config_self(const struct sr_config *config)
 
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config)
 {
-    return (struct sr_master_key_source){config->kek_file, config->kek_command,
-                                         config->kek_credential};
+    return (struct sr_master_key_source){config->master_key_file, config->master_key_command,
+                                         config->master_key_credential};
 }

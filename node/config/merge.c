@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks the schema over two configurations. So no setting can be forgotten: one that is not in the
- * table below keeps its value, and is reported as needing a restart.
+ * Compares two configurations by walking the table in schema.c, so that no key can be missed. A key
+ * that is not reloadable keeps its value, and is reported as needing a restart.
  */
 #include "node/config/merge.h"
 
@@ -9,34 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "node/config/schema_internal.h"
-
-/* The beginnings of the names of all settings that node/reload.c brings to their users. */
-static const char *const reloadable[] = {
-    "kek_",
-    "keys.",
-    "cluster.administrators",
-    "cluster.sealers",
-    "cluster.preferred_zones",
-    "cluster.zones_min",
-    "cluster.replica_check_ms",
-    "cluster.clock_confirmed_ms",
-    "client.tls.",
-    "client.connections_max",
-    "client.request_timeout_ms",
-    "client.drain_timeout_ms",
-    "client.watch_progress_ms",
-    "peer.tls.",
-    "admin.tls.",
-    "storage.keep_history_",
-    "storage.scrub_",
-    "audit.",
-    "erasure.",
-    "login.",
-    "image.",
-    "offsite",
-    "log.",
-};
+#include "node/config/schema.h"
 
 static bool has_prefix(const char *text, const char *prefix)
 {
@@ -58,99 +31,49 @@ bool sr_settings_have(const struct sr_settings *settings, const char *prefix)
     return found;
 }
 
-static bool is_reloadable(const char *name)
+/* Whether the member that @key describes is equal in the structs @a and @b. */
+static bool is_same(const struct sr_config_key *key, const char *a, const char *b)
 {
-    bool found = false;
-    for (size_t i = 0; !found && i < COUNT(reloadable); i++) {
-        found = has_prefix(name, reloadable[i]);
+    const void *at_a = a + key->offset;
+    const void *at_b = b + key->offset;
+    bool same = sr_config_entry_count(key, a) == sr_config_entry_count(key, b);
+    if (key->type == SR_CONFIG_STRUCT) {
+        for (const struct sr_config_key *child = key->keys; same && child->name != NULL; child++) {
+            same = is_same(child, at_a, at_b);
+        }
+        return same;
     }
-    return found;
-}
-
-/* ---- Comparing ---- */
-
-static size_t size_of(const cyaml_schema_value_t *value)
-{
-    return (value->flags & CYAML_FLAG_POINTER) != 0 ? sizeof(void *) : value->data_size;
-}
-
-static const char *content_of(const cyaml_schema_value_t *value, const char *at)
-{
-    sr_check(at != NULL);
-    return (value->flags & CYAML_FLAG_POINTER) != 0 ? *(const char *const *)(const void *)at : at;
-}
-
-static bool is_same_field(const cyaml_schema_field_t *field, const char *a, const char *b);
-
-static bool is_same_value(const cyaml_schema_value_t *value, const char *a, const char *b)
-{
-    a = content_of(value, a);
-    b = content_of(value, b);
-    if (a == NULL || b == NULL) {
-        return a == b;
+    if (key->type != SR_CONFIG_TEXT && key->keys == NULL) {
+        return memcmp(at_a, at_b, key->size) == 0;
     }
-    if (value->type != CYAML_MAPPING) {
-        return (value->type == CYAML_STRING ? strcmp(a, b) : memcmp(a, b, value->data_size)) == 0;
+    const char *to_a = *(const char *const *)at_a;
+    const char *to_b = *(const char *const *)at_b;
+    if (key->type == SR_CONFIG_TEXT) {
+        return to_a == NULL || to_b == NULL ? to_a == to_b : strcmp(to_a, to_b) == 0;
     }
-    const cyaml_schema_field_t *field = value->mapping.fields;
-    while (field->key != NULL && is_same_field(field, a, b)) {
-        field++;
-    }
-    return field->key == NULL;
-}
-
-/* @a and @b are the structs that have @field. */
-static bool is_same_field(const cyaml_schema_field_t *field, const char *a, const char *b)
-{
-    const cyaml_schema_value_t *value = &field->value;
-    if (value->type != CYAML_SEQUENCE) {
-        return is_same_value(value, a + field->data_offset, b + field->data_offset);
-    }
-    unsigned count = 0;
-    sr_check(field->count_size == sizeof(count));
-    memcpy(&count, a + field->count_offset, sizeof(count));
-    bool same = memcmp(&count, b + field->count_offset, sizeof(count)) == 0;
-    a = content_of(value, a + field->data_offset);
-    b = content_of(value, b + field->data_offset);
-    size_t step = size_of(value->sequence.entry);
-    for (size_t i = 0; same && i < count; i++) {
-        same = is_same_value(value->sequence.entry, a + i * step, b + i * step);
+    for (size_t i = 0; same && i < sr_config_entry_count(key, a); i++) {
+        same = is_same(key->keys, to_a + i * key->keys->size, to_b + i * key->keys->size);
     }
     return same;
 }
 
-/* ---- Merging ---- */
-
-/* @out is a copy of @old, or NULL to name the differences only. A section behind a pointer is taken
- * as a whole, or not at all. */
-static void merge_section(const cyaml_schema_field_t *fields, const char *prefix, const char *old,
-                          const char *fresh, char *out, struct sr_config_changes *changes)
+/* Adds the names of the keys below @key that differ to @names. */
+static void list_changes(const struct sr_config_key *key, const char *name, const char *old,
+                         const char *fresh, struct sr_settings *names)
 {
-    for (const cyaml_schema_field_t *field = fields; field->key != NULL; field++) {
-        const cyaml_schema_value_t *value = &field->value;
-        sr_check(old != NULL && fresh != NULL);
-        size_t at = field->data_offset;
-        const char *from = content_of(value, old + at);
-        const char *to = content_of(value, fresh + at);
-        bool is_section = value->type == CYAML_MAPPING && from != NULL && to != NULL;
-        bool is_inline = is_section && (value->flags & CYAML_FLAG_POINTER) == 0;
-        char name[SR_SETTING_BYTES];
-        sr_check(snprintf(name, sizeof(name), "%s%s%s", prefix, field->key, is_section ? "." : "") <
-                 SR_SETTING_BYTES);
-        if (has_prefix(name, "cluster.members") || has_prefix(name, "cluster.join") ||
-            is_same_field(field, old, fresh)) {
-            continue; /* after its first start, a node knows the others from the cluster */
+    const void *from = old + key->offset;
+    const void *to = fresh + key->offset;
+    if (key->type == SR_CONFIG_STRUCT) {
+        for (const struct sr_config_key *child = key->keys; child->name != NULL; child++) {
+            char path[SR_SETTING_BYTES];
+            sr_check(snprintf(path, sizeof(path), "%s.%s", name, child->name) < SR_SETTING_BYTES);
+            list_changes(child, path, from, to, names);
         }
-        if (is_section) {
-            merge_section(value->mapping.fields, name, from, to,
-                          out != NULL && is_inline ? out + at : NULL, changes);
-        } else {
-            sr_settings_add(is_reloadable(name) ? &changes->applied : &changes->need_restart, name);
-        }
-        if (out != NULL && !is_inline && is_reloadable(name)) {
-            memcpy(out + at, fresh + at, size_of(value));
-            memcpy(out + field->count_offset, fresh + field->count_offset, field->count_size);
-        }
+    } else if (key->type == SR_CONFIG_OPTIONAL && sr_config_entry_count(key, old) > 0 &&
+               sr_config_entry_count(key, fresh) > 0) {
+        list_changes(key->keys, name, *(const char *const *)from, *(const char *const *)to, names);
+    } else if (!is_same(key, old, fresh)) {
+        sr_settings_add(names, name);
     }
 }
 
@@ -183,6 +106,21 @@ void sr_config_merge(const struct sr_config *running, const struct sr_config *fr
            running->cluster.members_count * sizeof(ret->members[0]));
     merge_self(&ret->members[sr_config_self(running) - running->cluster.members],
                sr_config_self(fresh), changes);
-    merge_section(sr_config_schema_fields(), "", (const char *)running, (const char *)fresh,
-                  (char *)&ret->config, changes);
+    /* The admin port cannot switch between HTTP and HTTPS while it listens. */
+    bool switches_tls = (running->admin.tls == NULL) != (fresh->admin.tls == NULL);
+    for (const struct sr_config_key *key = sr_config_schema.keys; key->name != NULL; key++) {
+        if (strcmp(key->name, "cluster.members") == 0 || strcmp(key->name, "cluster.join") == 0) {
+            continue; /* after its first start, a node gets the membership from the cluster */
+        }
+        bool applies = key->is_reloadable && !(switches_tls && strcmp(key->name, "admin.tls") == 0);
+        const char *from = (const char *)fresh;
+        list_changes(key, key->name, (const char *)running, from,
+                     applies ? &changes->applied : &changes->need_restart);
+        if (applies && !is_same(key, (const char *)running, from)) {
+            char *to = (char *)&ret->config;
+            memcpy(to + key->offset, from + key->offset, key->size);
+            memcpy(to + key->count_offset, from + key->count_offset,
+                   key->type == SR_CONFIG_LIST ? sizeof(unsigned) : 0);
+        }
+    }
 }

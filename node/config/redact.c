@@ -10,12 +10,13 @@
 #include <yaml.h>
 
 static const char allowlist[] =
-    "@(*_ms|*_bytes|*_entries|*_revisions|*_max|*_min|*_days|*_per_second|*_file|*level|name|zone|"
-    "data_dir|peer_address|client_urls|peers|preferred_zones|listen|certificate|ca|loops|format|"
-    "openssl_only|"
-    "open_probes|loopback_listen|required|*_uses|kek_credential|"
-    "log_buffered|password_length|password_classes|times|drill|last|daily|monthly|yearly|region|"
-    "regions_allowed|virtual_host|storage_class|acl|sse|lock|parts_parallel|attempts)";
+    "@(*_timeout|*interval|*_delay|*_duration|*retention|*_period|*max_age|*_at|jitter|*_bytes|"
+    "*_entries|*_revisions|*_days|*_per_second|*_uses|*_attempts|file|*_file|*level|password_min_*|"
+    "name|"
+    "zone|zone_failure_tolerance|data_dir|peer_address|client_urls|peers|preferred_zones|*listen|"
+    "certificate|ca|threads|max_connections|format|openssl_only|unauthenticated_probes|required|"
+    "enabled|credential|log_buffered_io|full_times|last|daily|monthly|yearly|region|"
+    "allowed_regions|virtual_host|storage_class|acl|sse|object_lock_mode|upload_concurrency)";
 
 static void hide_scalar(yaml_node_t *node)
 {

@@ -1,334 +1,276 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tables for libcyaml, which say where each YAML field goes in struct sr_config. parse_error.c
- * explains what does not fit them.
+ * Defines every configuration key. deploy/strongroom.yaml documents them, and validate.c checks the
+ * rules that involve several keys.
  */
 #include "node/config/schema.h"
 
-#include <cyaml/cyaml.h>
+#include "proto/budgets.h"
+#include "proto/level.h"
+#include "proto/member.h"
+#include "proto/subject.h"
+#include "storage/encryption/archive_key.h"
 
-#include "base/alloc.h"
-#include "node/config/schema_internal.h"
-#include "storage/encryption/archive_key.h" /* SR_RECOVERY_KEYS_MAX */
+#define KIB    UINT64_C(1024)
+#define MIB    (1024 * KIB)
+#define GIB    (1024 * MIB)
+#define TIB    (1024 * GIB)
+#define SECOND UINT64_C(1000)
+#define MINUTE (60 * SECOND)
+#define HOUR   (60 * MINUTE)
+#define DAY    (24 * HOUR)
 
-/* The unnamed structs inside struct sr_config. */
-#define KEYS      __typeof__(((struct sr_config *)0)->keys)
-#define CLUSTER   __typeof__(((struct sr_config *)0)->cluster)
-#define CLIENT    __typeof__(((struct sr_config *)0)->client)
-#define PEER      __typeof__(((struct sr_config *)0)->peer)
-#define ADMIN     __typeof__(((struct sr_config *)0)->admin)
-#define STORAGE   __typeof__(((struct sr_config *)0)->storage)
-#define AUDIT     __typeof__(((struct sr_config *)0)->audit)
-#define LOGIN     __typeof__(((struct sr_config *)0)->login)
-#define SNAPSHOT  __typeof__(((struct sr_config *)0)->image)
-#define LOG       __typeof__(((struct sr_config *)0)->log)
-#define ERASURE   __typeof__(((struct sr_config *)0)->erasure)
-#define RETENTION __typeof__(((struct sr_config_backup *)0)->retention)
+_Static_assert(SR_NAME_BYTES_MAX == 63 && SR_SUBJECT_PATTERN_BYTES_MAX == 127, "see the rules");
 
-#define REQUIRED  CYAML_FLAG_POINTER
-#define OPTIONAL  (CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL)
-#define IF_GIVEN  CYAML_FLAG_OPTIONAL
-#define BY_NAME   (CYAML_FLAG_OPTIONAL | CYAML_FLAG_STRICT)
-
-/* libcyaml's own booleans read every unknown word as true: "disabled", "nope", "flase". */
-static const cyaml_strval_t truths[] = {
-    {"true", true},   {"True", true},   {"TRUE", true},     {"yes", true},
-    {"Yes", true},    {"on", true},     {"enable", true},   {"1", true},
-    {"false", false}, {"False", false}, {"FALSE", false},   {"no", false},
-    {"No", false},    {"off", false},   {"disable", false}, {"0", false}};
-#define FIELD_BOOL(of, name) CYAML_FIELD_ENUM(#name, BY_NAME, of, name, truths, COUNT(truths))
-
-static const cyaml_strval_t expiries[] = {{"refuse", false}, {"warn", true}};
-static const cyaml_strval_t requirements[] = {{"required", false}, {"optional", true}};
-
-static const cyaml_schema_field_t tls_fields[] = {
-    CYAML_FIELD_STRING_PTR("certificate", REQUIRED, struct sr_config_tls, certificate, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("private_key", REQUIRED, struct sr_config_tls, private_key, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("ca", REQUIRED, struct sr_config_tls, ca, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("crl", OPTIONAL, struct sr_config_tls, crl, 1, TEXT_MAX),
-    CYAML_FIELD_ENUM("crl_expired", BY_NAME, struct sr_config_tls, crl_warns, expiries,
-                     COUNT(expiries)),
-    CYAML_FIELD_ENUM("client_certificates", BY_NAME, struct sr_config_tls,
-                     client_certificate_optional, requirements, COUNT(requirements)),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_value_t url_value = {
-    CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 1, TEXT_MAX)};
-
-static const cyaml_schema_value_t zone_value = {
-    CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 1, TEXT_MAX)};
-
-static const cyaml_schema_field_t member_fields[] = {
-    CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config_member, name, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("zone", REQUIRED, struct sr_config_member, zone, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("peer_address", REQUIRED, struct sr_config_member, peer_address, 1,
-                           TEXT_MAX),
-    CYAML_FIELD_SEQUENCE("client_urls", REQUIRED, struct sr_config_member, client_urls, &url_value,
-                         1, SR_CLIENT_URLS_MAX),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_value_t member_value = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, struct sr_config_member, member_fields)};
-
-static const cyaml_schema_field_t join_fields[] = {
-    CYAML_FIELD_SEQUENCE("peers", REQUIRED, struct sr_config_join, peers, &url_value, 1,
-                         SR_MEMBERS_MAX),
-    CYAML_FIELD_STRING_PTR("token_file", OPTIONAL, struct sr_config_join, token_file, 1, TEXT_MAX),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t keys_fields[] = {
-    CYAML_FIELD_UINT("master_age_ms", IF_GIVEN, KEYS, master_age_ms),
-    CYAML_FIELD_UINT("master_check_ms", IF_GIVEN, KEYS, master_check_ms),
-    CYAML_FIELD_UINT("data_age_ms", IF_GIVEN, KEYS, data_age_ms),
-    CYAML_FIELD_UINT("data_uses", IF_GIVEN, KEYS, data_uses),
-    CYAML_FIELD_UINT("archive_age_ms", IF_GIVEN, KEYS, archive_age_ms),
-    CYAML_FIELD_UINT("archive_uses", IF_GIVEN, KEYS, archive_uses),
-    CYAML_FIELD_UINT("reseal_bytes_per_second", IF_GIVEN, KEYS, reseal_bytes_per_second),
-    FIELD_BOOL(KEYS, openssl_only),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t cluster_fields[] = {
-    CYAML_FIELD_STRING_PTR("name", REQUIRED, CLUSTER, name, 1, TEXT_MAX),
-    CYAML_FIELD_SEQUENCE("members", REQUIRED, CLUSTER, members, &member_value, 1, SR_MEMBERS_MAX),
-    CYAML_FIELD_MAPPING_PTR("join", OPTIONAL, CLUSTER, join, join_fields),
-    CYAML_FIELD_SEQUENCE("preferred_zones", OPTIONAL, CLUSTER, preferred_zones, &zone_value, 1,
-                         SR_MEMBERS_MAX),
-    CYAML_FIELD_SEQUENCE("administrators", OPTIONAL, CLUSTER, administrators, &zone_value, 1,
-                         SR_ADMINISTRATORS_MAX),
-    CYAML_FIELD_SEQUENCE("sealers", OPTIONAL, CLUSTER, sealers, &zone_value, 1,
-                         SR_ADMINISTRATORS_MAX),
-    CYAML_FIELD_UINT("zones_min", IF_GIVEN, CLUSTER, zones_min),
-    CYAML_FIELD_UINT("bootstrap_delay_ms", IF_GIVEN, CLUSTER, bootstrap_delay_ms),
-    CYAML_FIELD_UINT("replica_check_ms", IF_GIVEN, CLUSTER, replica_check_ms),
-    CYAML_FIELD_UINT("clock_confirmed_ms", IF_GIVEN, CLUSTER, clock_confirmed_ms),
-    CYAML_FIELD_UINT("feature_level", IF_GIVEN, CLUSTER, feature_level),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t client_fields[] = {
-    CYAML_FIELD_STRING_PTR("listen", REQUIRED, CLIENT, listen, 1, TEXT_MAX),
-    CYAML_FIELD_MAPPING("tls", CYAML_FLAG_DEFAULT, CLIENT, tls, tls_fields),
-    CYAML_FIELD_UINT("loops", IF_GIVEN, CLIENT, loops),
-    CYAML_FIELD_UINT("connections_max", IF_GIVEN, CLIENT, connections_max),
-    CYAML_FIELD_UINT("request_bytes_max", IF_GIVEN, CLIENT, request_bytes_max),
-    CYAML_FIELD_UINT("request_timeout_ms", IF_GIVEN, CLIENT, request_timeout_ms),
-    CYAML_FIELD_UINT("drain_timeout_ms", IF_GIVEN, CLIENT, drain_timeout_ms),
-    CYAML_FIELD_UINT("watch_progress_ms", IF_GIVEN, CLIENT, watch_progress_ms),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t place_fields[] = {
-    CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config_address_override, name, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("peer_address", REQUIRED, struct sr_config_address_override,
-                           peer_address, 1, TEXT_MAX),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_value_t place_value = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, struct sr_config_address_override, place_fields)};
-
-static const cyaml_schema_field_t peer_fields[] = {
-    CYAML_FIELD_STRING_PTR("listen", REQUIRED, PEER, listen, 1, TEXT_MAX),
-    CYAML_FIELD_MAPPING("tls", CYAML_FLAG_DEFAULT, PEER, tls, tls_fields),
-    CYAML_FIELD_UINT("election_timeout_ms", IF_GIVEN, PEER, election_timeout_ms),
-    CYAML_FIELD_UINT("rollback_timeout_ms", IF_GIVEN, PEER, rollback_timeout_ms),
-    CYAML_FIELD_UINT("commit_delay_ms", IF_GIVEN, PEER, commit_delay_ms),
-    CYAML_FIELD_UINT("tick_ms", IF_GIVEN, PEER, tick_ms),
-    CYAML_FIELD_SEQUENCE("places", OPTIONAL, PEER, places, &place_value, 1, SR_MEMBERS_MAX),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t admin_fields[] = {
-    CYAML_FIELD_STRING_PTR("listen", OPTIONAL, ADMIN, listen, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("loopback_listen", OPTIONAL, ADMIN, loopback_listen, 1, TEXT_MAX),
-    CYAML_FIELD_MAPPING_PTR("tls", OPTIONAL, ADMIN, tls, tls_fields),
-    FIELD_BOOL(ADMIN, open_probes), CYAML_FIELD_END};
-
-static const cyaml_schema_field_t storage_fields[] = {
-    CYAML_FIELD_UINT("map_bytes", IF_GIVEN, STORAGE, map_bytes),
-    CYAML_FIELD_UINT("memtable_entries", IF_GIVEN, STORAGE, memtable_entries),
-    CYAML_FIELD_UINT("unindexed_entries", IF_GIVEN, STORAGE, unindexed_entries),
-    CYAML_FIELD_UINT("memtable_bytes", IF_GIVEN, STORAGE, memtable_bytes),
-    CYAML_FIELD_UINT("disk_reserve_bytes", IF_GIVEN, STORAGE, disk_reserve_bytes),
-    CYAML_FIELD_UINT("quota_bytes", IF_GIVEN, STORAGE, quota_bytes),
-    CYAML_FIELD_UINT("keep_history_ms", IF_GIVEN, STORAGE, keep_history_ms),
-    CYAML_FIELD_UINT("keep_history_revisions", IF_GIVEN, STORAGE, keep_history_revisions),
-    CYAML_FIELD_UINT("log_segment_bytes", IF_GIVEN, STORAGE, log_segment_bytes),
-    CYAML_FIELD_UINT("log_keep_bytes", IF_GIVEN, STORAGE, log_keep_bytes),
-    CYAML_FIELD_UINT("log_keep_entries", IF_GIVEN, STORAGE, log_keep_entries),
-    FIELD_BOOL(STORAGE, log_buffered),
-    CYAML_FIELD_UINT("start_check_bytes", IF_GIVEN, STORAGE, start_check_bytes),
-    CYAML_FIELD_UINT("scrub_bytes_per_second", IF_GIVEN, STORAGE, scrub_bytes_per_second),
-    CYAML_FIELD_UINT("scrub_interval_ms", IF_GIVEN, STORAGE, scrub_interval_ms),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t login_fields[] = {
-    FIELD_BOOL(LOGIN, required),
-    CYAML_FIELD_UINT("password_length", IF_GIVEN, LOGIN, password_length),
-    CYAML_FIELD_UINT("password_classes", IF_GIVEN, LOGIN, password_classes),
-    CYAML_FIELD_UINT("attempts_max", IF_GIVEN, LOGIN, attempts_max),
-    CYAML_FIELD_UINT("lockout_ms", IF_GIVEN, LOGIN, lockout_ms),
-    CYAML_FIELD_UINT("token_idle_ms", IF_GIVEN, LOGIN, token_idle_ms),
-    CYAML_FIELD_UINT("token_age_ms", IF_GIVEN, LOGIN, token_age_ms),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_value_t prefix_value = {
-    CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 0, SR_AUDIT_PREFIX_BYTES_MAX)};
-
-static const cyaml_schema_field_t audit_fields[] = {
-    FIELD_BOOL(AUDIT, enabled),
-    CYAML_FIELD_SEQUENCE("reads", OPTIONAL, AUDIT, reads, &prefix_value, 0, SR_AUDIT_READS_MAX),
-    CYAML_FIELD_UINT("budget_bytes", IF_GIVEN, AUDIT, budget_bytes),
-    CYAML_FIELD_UINT("retention_ms", IF_GIVEN, AUDIT, retention_ms), CYAML_FIELD_END};
-
-static const cyaml_schema_field_t snapshot_fields[] = {
-    CYAML_FIELD_UINT("bytes_per_second", IF_GIVEN, SNAPSHOT, bytes_per_second), CYAML_FIELD_END};
-
-static const cyaml_strval_t levels[] = {
-    {"debug", SR_LOG_DEBUG}, {"info", SR_LOG_INFO}, {"warn", SR_LOG_WARN}, {"error", SR_LOG_ERROR}};
-static const cyaml_strval_t formats[] = {{"logfmt", SR_LOG_LOGFMT}, {"json", SR_LOG_JSON}};
-
-static const cyaml_schema_field_t log_fields[] = {
-    CYAML_FIELD_ENUM("level", BY_NAME, LOG, level, levels, COUNT(levels)),
-    CYAML_FIELD_ENUM("format", BY_NAME, LOG, format, formats, COUNT(formats)), CYAML_FIELD_END};
-
-static const cyaml_strval_t locks[] = {{"none", SR_TARGET_LOCK_NONE},
-                                       {"governance", SR_TARGET_LOCK_GOVERNANCE},
-                                       {"compliance", SR_TARGET_LOCK_COMPLIANCE}};
-static const cyaml_strval_t encryptions[] = {
-    {"none", SR_TARGET_SSE_NONE}, {"aes256", SR_TARGET_SSE_AES256}, {"kms", SR_TARGET_SSE_KMS}};
-
-#define TARGET              struct sr_config_target
-#define TARGET_TEXT(name)   CYAML_FIELD_STRING_PTR(#name, OPTIONAL, TARGET, name, 1, TEXT_MAX)
-#define TARGET_NUMBER(name) CYAML_FIELD_UINT(#name, IF_GIVEN, TARGET, name)
-#define OFFSITE_LIST(name, of, max)                                                                \
-    CYAML_FIELD_SEQUENCE(#name, OPTIONAL, struct sr_config_backup, name, of, 1, max)
-
-static const cyaml_schema_field_t target_fields[] = {
-    CYAML_FIELD_STRING_PTR("name", REQUIRED, TARGET, name, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("url", REQUIRED, TARGET, url, 1, TEXT_MAX),
-    TARGET_TEXT(region),
-    TARGET_TEXT(endpoint),
-    FIELD_BOOL(TARGET, virtual_host),
-    TARGET_TEXT(credentials_file),
-    TARGET_TEXT(credentials_command),
-    TARGET_TEXT(profile),
-    TARGET_TEXT(storage_class),
-    TARGET_TEXT(acl),
-    CYAML_FIELD_ENUM("sse", BY_NAME, TARGET, sse, encryptions, COUNT(encryptions)),
-    TARGET_TEXT(sse_kms_key),
-    CYAML_FIELD_ENUM("lock", BY_NAME, TARGET, lock, locks, COUNT(locks)),
-    TARGET_NUMBER(lock_days),
-    TARGET_TEXT(subject_keys_url),
-    FIELD_BOOL(TARGET, checksum_sha256),
-    TARGET_TEXT(proxy),
-    TARGET_TEXT(ca_file),
-    TARGET_NUMBER(parts_parallel),
-    TARGET_NUMBER(part_bytes),
-    TARGET_NUMBER(bytes_per_second),
-    TARGET_NUMBER(connect_timeout_ms),
-    TARGET_NUMBER(stall_timeout_ms),
-    TARGET_NUMBER(attempts),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_value_t target_value = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, TARGET, target_fields)};
-static const cyaml_schema_value_t text_value = {
-    CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 1, TEXT_MAX)};
-
-static const cyaml_schema_field_t erasure_fields[] = {
-    CYAML_FIELD_SEQUENCE("subjects", OPTIONAL, ERASURE, subjects, &text_value, 0,
-                         SR_SUBJECT_PATTERNS_MAX),
-    CYAML_FIELD_UINT("grace_period_ms", IF_GIVEN, ERASURE, grace_period_ms), CYAML_FIELD_END};
-
-static const cyaml_schema_field_t retention_fields[] = {
-    CYAML_FIELD_UINT("last", IF_GIVEN, RETENTION, last),
-    CYAML_FIELD_UINT("daily", IF_GIVEN, RETENTION, daily),
-    CYAML_FIELD_UINT("monthly", IF_GIVEN, RETENTION, monthly),
-    CYAML_FIELD_UINT("yearly", IF_GIVEN, RETENTION, yearly),
-    CYAML_FIELD_UINT("changes_days", IF_GIVEN, RETENTION, changes_days),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t offsite_fields[] = {
-    CYAML_FIELD_SEQUENCE("targets", REQUIRED, struct sr_config_backup, targets, &target_value, 1,
-                         SR_BACKUP_TARGETS_MAX),
-    CYAML_FIELD_SEQUENCE("recovery_keys", REQUIRED, struct sr_config_backup, recovery_keys,
-                         &text_value, 1, SR_RECOVERY_KEYS_MAX),
-    OFFSITE_LIST(regions_allowed, &text_value, SR_BACKUP_REGIONS_MAX),
-    OFFSITE_LIST(times, &text_value, SR_BACKUP_TIMES_MAX),
-    CYAML_FIELD_UINT("every_ms", IF_GIVEN, struct sr_config_backup, every_ms),
-    CYAML_FIELD_UINT("spread_ms", IF_GIVEN, struct sr_config_backup, spread_ms),
-    CYAML_FIELD_UINT("changes_every_ms", IF_GIVEN, struct sr_config_backup, changes_every_ms),
-    CYAML_FIELD_UINT("claim_timeout_ms", IF_GIVEN, struct sr_config_backup, claim_timeout_ms),
-    FIELD_BOOL(struct sr_config_backup, drill),
-    CYAML_FIELD_UINT("drill_every_ms", IF_GIVEN, struct sr_config_backup, drill_every_ms),
-    CYAML_FIELD_MAPPING("retention", IF_GIVEN, struct sr_config_backup, retention,
-                        retention_fields),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_field_t config_fields[] = {
-    CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config, name, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("data_dir", REQUIRED, struct sr_config, data_dir, 1, TEXT_MAX),
-    CYAML_FIELD_UINT("memory_limit_bytes", IF_GIVEN, struct sr_config, memory_limit_bytes),
-    CYAML_FIELD_STRING_PTR("kek_file", OPTIONAL, struct sr_config, kek_file, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("kek_command", OPTIONAL, struct sr_config, kek_command, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("kek_credential", OPTIONAL, struct sr_config, kek_credential, 1,
-                           TEXT_MAX),
-    CYAML_FIELD_MAPPING("keys", IF_GIVEN, struct sr_config, keys, keys_fields),
-    CYAML_FIELD_MAPPING("cluster", CYAML_FLAG_DEFAULT, struct sr_config, cluster, cluster_fields),
-    CYAML_FIELD_MAPPING("client", CYAML_FLAG_DEFAULT, struct sr_config, client, client_fields),
-    CYAML_FIELD_MAPPING("peer", CYAML_FLAG_DEFAULT, struct sr_config, peer, peer_fields),
-    CYAML_FIELD_MAPPING("admin", IF_GIVEN, struct sr_config, admin, admin_fields),
-    CYAML_FIELD_MAPPING("storage", IF_GIVEN, struct sr_config, storage, storage_fields),
-    CYAML_FIELD_MAPPING("audit", IF_GIVEN, struct sr_config, audit, audit_fields),
-    CYAML_FIELD_MAPPING("login", IF_GIVEN, struct sr_config, login, login_fields),
-    CYAML_FIELD_MAPPING("image", IF_GIVEN, struct sr_config, image, snapshot_fields),
-    CYAML_FIELD_MAPPING_PTR("offsite", OPTIONAL, struct sr_config, offsite, offsite_fields),
-    CYAML_FIELD_MAPPING("erasure", IF_GIVEN, struct sr_config, erasure, erasure_fields),
-    CYAML_FIELD_MAPPING("log", IF_GIVEN, struct sr_config, log, log_fields),
-    CYAML_FIELD_END};
-
-static const cyaml_schema_value_t config_value = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_POINTER, struct sr_config, config_fields)};
-
-static void *allocate(void *arg, void *pointer, size_t size)
+static const char *name(const char *text)
 {
-    (void)arg;
-    if (size == 0) {
-        sr_free(pointer);
-        return NULL;
-    }
-    return sr_realloc(pointer, size);
+    return sr_is_name(text) ? NULL
+                            : "must be 1 to 63 of a-z, 0-9 and '-', and not start or end with '-'";
 }
 
-static cyaml_config_t settings(struct parse_error *parse_error)
+static const char *address(const char *text)
 {
-    return (cyaml_config_t){.log_fn = sr_config_parse_error_log,
-                            .log_ctx = parse_error,
-                            .log_level = CYAML_LOG_ERROR,
-                            .mem_fn = allocate,
-                            .flags = CYAML_CFG_NO_ALIAS};
+    return sr_is_address(text) ? NULL
+                               : "must be host:port or [address]:port, with a port from 1 to 65535";
 }
 
-int sr_config_schema_load(const struct sr_config_source *source, struct sr_config **ret,
-                          struct sr_err *err)
+static const char *url(const char *text)
 {
-    struct parse_error parse_error = {0};
-    cyaml_config_t config = settings(&parse_error);
-    cyaml_data_t *data = NULL;
-    cyaml_err_t code =
-        cyaml_load_data(source->text.data, source->text.size, &config, &config_value, &data, NULL);
-    if (code != CYAML_OK) {
-        return sr_config_parse_error_explain(source, &parse_error, code, err);
-    }
-    *ret = data;
-    return SR_OK;
+    return sr_is_client_url(text) ? NULL : "must be https://host:port, without a path";
 }
 
-void sr_config_schema_free(struct sr_config *config)
+/* A relative path would depend on the directory in which the node was started. */
+static const char *path(const char *text)
 {
-    struct parse_error parse_error = {0};
-    cyaml_config_t settings_used = settings(&parse_error);
-    cyaml_free(&settings_used, &config_value, config, 0);
+    return text[0] == '/' ? NULL : "must be an absolute path";
 }
 
-const cyaml_schema_field_t *sr_config_schema_fields(void)
+static const char *time_of_day(const char *text)
 {
-    return config_fields;
+    return sr_config_time_of_day(text) >= 0 ? NULL : "must be HH:MM, from 00:00 to 23:59";
 }
+
+static const char *pattern(const char *text)
+{
+    return sr_subject_pattern_is_valid(text)
+               ? NULL
+               : "must be like \"person/*/\": up to 127 ASCII characters, with a trailing slash, "
+                 "and each star as an entire segment";
+}
+
+/* The macros describe a member of the struct that OWNER names. Their last arguments are options. */
+/* clang-format off */
+#define REQUIRED .is_required = true
+#define RELOAD   .is_reloadable = true
+#define KEY(key, member, kind, ...)                                                                \
+    {.name = key, .type = SR_CONFIG_##kind, .offset = offsetof(OWNER, member), __VA_ARGS__}
+#define VALUE(key, member, kind, ...)                                                              \
+    KEY(key, member, kind, .size = sizeof(((OWNER *)0)->member), __VA_ARGS__)
+#define TEXT(key, member, ...) VALUE(key, member, TEXT, .min = 1, .max = 4096, __VA_ARGS__)
+#define NUMBER(key, member, low, high, initial, ...)                                               \
+    VALUE(key, member, NUMBER, .min = low, .max = high, .fallback = initial, __VA_ARGS__)
+#define DURATION(key, member, low, high, initial, ...)                                             \
+    VALUE(key, member, DURATION, .min = low, .max = high, .fallback = initial, __VA_ARGS__)
+#define BOOLEAN(key, member, ...) VALUE(key, member, CHOICE, __VA_ARGS__)
+#define CHOICE(key, member, list, ...) VALUE(key, member, CHOICE, .choices = list, __VA_ARGS__)
+#define OPTIONAL(key, member, entry, ...)                                                          \
+    KEY(key, member, OPTIONAL, .size = sizeof(void *), .keys = entry, __VA_ARGS__)
+#define LIST(key, member, entry, low, high, ...)                                                   \
+    KEY(key, member, LIST, .size = sizeof(void *), .count_offset = offsetof(OWNER, member##_count),\
+        .keys = entry, .min = low, .max = high, __VA_ARGS__)
+#define TLS(key, member) VALUE(key, member, STRUCT, .keys = tls_keys, REQUIRED, RELOAD)
+/* Entries of lists and optional sections. */
+#define OF_STRUCT(tag, table)                                                                      \
+    &(const struct sr_config_key){.type = SR_CONFIG_STRUCT, .size = sizeof(struct tag), .keys = table}
+#define OF_TEXT(low, high, rule)                                                                   \
+    &(const struct sr_config_key){.type = SR_CONFIG_TEXT, .size = sizeof(char *), .min = low,      \
+                                  .max = high, .check = rule}
+#define OF(rule) OF_TEXT(1, 4096, rule)
+
+/* Each list is in the order of its enum, or has the word for false first. */
+static const char *const crl_actions[] = {"reject", "warn", NULL};
+static const char *const requirements[] = {"required", "optional", NULL};
+static const char *const log_levels[] = {"debug", "info", "warn", "error", NULL};
+static const char *const log_formats[] = {"logfmt", "json", NULL};
+static const char *const lock_modes[] = {"none", "governance", "compliance", NULL};
+static const char *const sse_modes[] = {"none", "aes256", "kms", NULL};
+
+#define OWNER struct sr_config_tls
+static const struct sr_config_key tls_keys[] = {
+    TEXT("certificate", certificate, .check = path, REQUIRED),
+    TEXT("private_key", private_key, .check = path, REQUIRED),
+    TEXT("ca", ca, .check = path, REQUIRED),
+    TEXT("crl", crl, .check = path),
+    CHOICE("crl_expired", crl_warns, crl_actions),
+    CHOICE("client_certificates", client_certificate_optional, requirements),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_config_member
+static const struct sr_config_key member_keys[] = {
+    TEXT("name", name, .check = name, REQUIRED),
+    TEXT("zone", zone, .check = name, REQUIRED),
+    TEXT("peer_address", peer_address, .check = address, REQUIRED),
+    LIST("client_urls", client_urls, OF(url), 1, SR_CLIENT_URLS_MAX, REQUIRED),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_config_join
+static const struct sr_config_key join_keys[] = {
+    LIST("peers", peers, OF(address), 1, SR_MEMBERS_MAX, REQUIRED),
+    TEXT("token_file", token_file, .check = path),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_config_address_override
+static const struct sr_config_key override_keys[] = {
+    TEXT("name", name, .check = name, REQUIRED),
+    TEXT("peer_address", peer_address, .check = address, REQUIRED),
+    {0}};
+#undef OWNER
+
+/* A default of 0 selects the default of storage/target. */
+#define OWNER struct sr_config_target
+static const struct sr_config_key target_keys[] = {
+    TEXT("name", name, .check = name, REQUIRED),
+    TEXT("url", url, REQUIRED),
+    TEXT("region", region),
+    TEXT("endpoint", endpoint),
+    BOOLEAN("virtual_host", virtual_host),
+    TEXT("credentials_file", credentials_file, .check = path),
+    TEXT("credentials_command", credentials_command),
+    TEXT("profile", profile),
+    TEXT("storage_class", storage_class),
+    TEXT("acl", acl),
+    CHOICE("sse", sse, sse_modes),
+    TEXT("sse_kms_key", sse_kms_key),
+    CHOICE("object_lock_mode", object_lock_mode, lock_modes),
+    NUMBER("object_lock_days", object_lock_days, 1, 36500, 0),
+    TEXT("subject_keys_url", subject_keys_url),
+    BOOLEAN("checksum_sha256", checksum_sha256),
+    TEXT("proxy", proxy),
+    TEXT("ca_file", ca_file, .check = path),
+    NUMBER("upload_concurrency", upload_concurrency, 1, SR_TARGET_UPLOAD_CONCURRENCY_MAX, 0),
+    NUMBER("part_bytes", part_bytes, SR_TARGET_PART_BYTES_MIN, SR_TARGET_PART_BYTES_MAX, 0),
+    NUMBER("bytes_per_second", bytes_per_second, 0, 4 * GIB, 0),
+    DURATION("connect_timeout", connect_timeout_ms, 100, 10 * MINUTE, 0),
+    DURATION("stall_timeout", stall_timeout_ms, 100, 10 * MINUTE, 0),
+    NUMBER("max_attempts", max_attempts, 1, 100, 0),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_config_backup
+static const struct sr_config_key backup_keys[] = {
+    LIST("targets", targets, OF_STRUCT(sr_config_target, target_keys), 1, SR_BACKUP_TARGETS_MAX, REQUIRED),
+    LIST("recovery_keys", recovery_keys, OF(path), 1, SR_RECOVERY_KEYS_MAX, REQUIRED),
+    LIST("allowed_regions", allowed_regions, OF(NULL), 1, SR_BACKUP_REGIONS_MAX),
+    LIST("full_times", full_times, OF(time_of_day), 1, SR_BACKUP_TIMES_MAX),
+    DURATION("full_interval", full_interval_ms, SECOND, 7 * DAY, 0), /* see derive_defaults */
+    DURATION("jitter", jitter_ms, 0, HOUR, 30 * MINUTE),
+    DURATION("incremental_interval", incremental_interval_ms, 200, DAY, 10 * SECOND),
+    DURATION("claim_timeout", claim_timeout_ms, SECOND, HOUR, 30 * SECOND),
+    BOOLEAN("restore_test.enabled", restore_test_enabled, .fallback = true),
+    DURATION("restore_test.min_interval", restore_test_min_interval_ms, 0, 7 * DAY, 0),
+    NUMBER("retention.last", retention.last, 1, 500, 10),
+    NUMBER("retention.daily", retention.daily, 0, 400, 14),
+    NUMBER("retention.monthly", retention.monthly, 0, 400, 12),
+    NUMBER("retention.yearly", retention.yearly, 0, 100, 10),
+    NUMBER("retention.incremental_days", retention.incremental_days, 0, 36500, 35),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_config
+static const struct sr_config_key config_keys[] = {
+    TEXT("name", name, .check = name, REQUIRED),
+    TEXT("data_dir", data_dir, .check = path, REQUIRED),
+    NUMBER("memory_limit_bytes", memory_limit_bytes, SR_MEMORY_BYTES_MIN, 64 * TIB, 0),
+
+    TEXT("encryption.master_key.file", master_key_file, .check = path, RELOAD),
+    TEXT("encryption.master_key.command", master_key_command, RELOAD),
+    TEXT("encryption.master_key.credential", master_key_credential, RELOAD),
+    DURATION("encryption.master_key.max_age", encryption.master_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, RELOAD),
+    DURATION("encryption.master_key.check_interval", encryption.master_key_check_interval_ms, 0, 365 * DAY, 5 * MINUTE, RELOAD),
+    DURATION("encryption.data_key.max_age", encryption.data_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, RELOAD),
+    NUMBER("encryption.data_key.max_uses", encryption.data_key_max_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32, RELOAD),
+    DURATION("encryption.backup_secret.max_age", encryption.backup_secret_max_age_ms, 0, 36500 * DAY, 0, RELOAD),
+    NUMBER("encryption.backup_secret.max_uses", encryption.backup_secret_max_uses, 0, UINT64_C(1) << 50, 100000000, RELOAD),
+    NUMBER("encryption.reencrypt_bytes_per_second", encryption.reencrypt_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB, RELOAD),
+    BOOLEAN("encryption.openssl_only", encryption.openssl_only, RELOAD),
+
+    TEXT("cluster.name", cluster.name, .check = name, REQUIRED),
+    LIST("cluster.members", cluster.members, OF_STRUCT(sr_config_member, member_keys), 1, SR_MEMBERS_MAX, REQUIRED),
+    OPTIONAL("cluster.join", cluster.join, OF_STRUCT(sr_config_join, join_keys)),
+    LIST("cluster.preferred_zones", cluster.preferred_zones, OF(name), 1, SR_MEMBERS_MAX, RELOAD),
+    LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX, RELOAD),
+    LIST("cluster.sealers", cluster.sealers, OF(NULL), 1, SR_ADMINISTRATORS_MAX, RELOAD),
+    NUMBER("cluster.zone_failure_tolerance", cluster.zone_failure_tolerance, 1, 4, 1, RELOAD),
+    DURATION("cluster.bootstrap_delay", cluster.bootstrap_delay_ms, 0, 10 * MINUTE, 5 * SECOND),
+    DURATION("cluster.consistency_check_interval", cluster.consistency_check_interval_ms, SECOND, DAY, MINUTE, RELOAD),
+    VALUE("cluster.clock_confirmed_at", cluster.clock_confirmed_ms, TIME, RELOAD),
+    NUMBER("cluster.max_feature_level", cluster.max_feature_level, 1, SR_FEATURE_LEVEL, SR_FEATURE_LEVEL),
+
+    TEXT("client.listen", client.listen, .check = address, REQUIRED),
+    TLS("client.tls", client.tls),
+    NUMBER("client.threads", client.threads, 0, 8, 0),
+    NUMBER("client.max_connections", client.max_connections, 1, SR_CONNECTIONS_MAX, SR_CONNECTIONS_MAX, RELOAD),
+    NUMBER("client.max_request_bytes", client.max_request_bytes, 64 * KIB, SR_REQUEST_BYTES_CEILING, SR_REQUEST_BYTES_MAX),
+    DURATION("client.request_timeout", client.request_timeout_ms, 100, 10 * MINUTE, 0, RELOAD), /* see derive_defaults */
+    DURATION("client.drain_timeout", client.drain_timeout_ms, 0, 10 * MINUTE, 10 * SECOND, RELOAD),
+    DURATION("client.watch_progress_interval", client.watch_progress_interval_ms, 100, DAY, 10 * MINUTE, RELOAD),
+
+    TEXT("peer.listen", peer.listen, .check = address, REQUIRED),
+    TLS("peer.tls", peer.tls),
+    LIST("peer.address_overrides", peer.address_overrides, OF_STRUCT(sr_config_address_override, override_keys), 1, SR_MEMBERS_MAX),
+
+    DURATION("raft.election_timeout", raft.election_timeout_ms, 150, MINUTE, SECOND),
+    DURATION("raft.tick_interval", raft.tick_interval_ms, 5, SECOND, 50),
+    DURATION("raft.commit_delay", raft.commit_delay_ms, 0, 20, 1),
+    DURATION("raft.rollback_timeout", raft.rollback_timeout_ms, 0, DAY, SR_ROLLBACK_TIMEOUT_MS),
+    NUMBER("raft.log_segment_bytes", raft.log_segment_bytes, 64 * KIB, GIB, 16 * MIB),
+    NUMBER("raft.log_retention_bytes", raft.log_retention_bytes, 0, TIB, GIB),
+    NUMBER("raft.log_retention_entries", raft.log_retention_entries, 0, 1000000000, 2000000),
+    BOOLEAN("raft.log_buffered_io", raft.log_buffered_io),
+    NUMBER("raft.snapshot_bytes_per_second", raft.snapshot_bytes_per_second, 0, 4 * GIB, 64 * MIB, RELOAD),
+
+    TEXT("admin.listen", admin.listen, .check = address),
+    TEXT("admin.loopback_listen", admin.loopback_listen, .check = address),
+    OPTIONAL("admin.tls", admin.tls, OF_STRUCT(sr_config_tls, tls_keys), RELOAD),
+    BOOLEAN("admin.unauthenticated_probes", admin.unauthenticated_probes),
+
+    NUMBER("storage.max_db_bytes", storage.max_db_bytes, 64 * MIB, 64 * TIB, 0),
+    NUMBER("storage.memtable_entries", storage.memtable_entries, 16, 1000000, SR_MEMTABLE_ENTRIES_MAX),
+    NUMBER("storage.memtable_bytes", storage.memtable_bytes, 64 * KIB, 4 * GIB, (uint64_t)SR_MEMTABLE_BYTES_MAX),
+    NUMBER("storage.index_buffer_entries", storage.index_buffer_entries, 16, 10000000, SR_INDEX_BUFFER_ENTRIES_MAX),
+    NUMBER("storage.disk_reserve_bytes", storage.disk_reserve_bytes, 0, TIB, 256 * MIB),
+    NUMBER("storage.quota_bytes", storage.quota_bytes, 0, 64 * TIB, 0),
+    DURATION("storage.history_retention", storage.history_retention_ms, 0, 366 * DAY, 30 * DAY, RELOAD),
+    NUMBER("storage.history_retention_revisions", storage.history_retention_revisions, 0, UINT64_C(1000000000000), 0, RELOAD),
+    NUMBER("storage.start_check_bytes", storage.start_check_bytes, 0, TIB, 64 * MIB),
+    NUMBER("storage.scrub_bytes_per_second", storage.scrub_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB, RELOAD),
+    DURATION("storage.scrub_interval", storage.scrub_interval_ms, 100, 366 * DAY, DAY, RELOAD),
+
+    BOOLEAN("audit.enabled", audit.enabled, RELOAD),
+    LIST("audit.read_prefixes", audit.read_prefixes, OF_TEXT(0, SR_AUDIT_PREFIX_BYTES_MAX, NULL), 0, SR_AUDIT_READS_MAX, RELOAD),
+    DURATION("audit.retention", audit.retention_ms, SECOND, 36525 * DAY, 2192 * DAY, RELOAD),
+    NUMBER("audit.budget_bytes", audit.budget_bytes, 0, 64 * TIB, 0, RELOAD),
+
+    BOOLEAN("auth.required", auth.required, RELOAD),
+    NUMBER("auth.password_min_length", auth.password_min_length, 0, 128, 0, RELOAD),
+    NUMBER("auth.password_min_classes", auth.password_min_classes, 0, 4, 0, RELOAD),
+    NUMBER("auth.max_login_attempts", auth.max_login_attempts, 0, 1000, 10, RELOAD),
+    DURATION("auth.lockout_duration", auth.lockout_duration_ms, SECOND, DAY, 15 * MINUTE, RELOAD),
+    DURATION("auth.token_idle_timeout", auth.token_idle_timeout_ms, SECOND, 365 * DAY, 15 * MINUTE, RELOAD),
+    DURATION("auth.token_max_age", auth.token_max_age_ms, SECOND, 365 * DAY, DAY, RELOAD),
+
+    OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys), RELOAD),
+
+    LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX, RELOAD),
+    DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY, RELOAD),
+
+    CHOICE("log.level", log.level, log_levels, .fallback = SR_LOG_INFO, RELOAD),
+    CHOICE("log.format", log.format, log_formats, RELOAD),
+    {0}};
+/* clang-format on */
+
+const struct sr_config_key sr_config_schema = {
+    .type = SR_CONFIG_STRUCT, .size = sizeof(struct sr_config), .keys = config_keys};

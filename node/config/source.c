@@ -101,7 +101,8 @@ static void extend_path(struct walk *walk, const char *key)
     }
 }
 
-static int add_field(struct walk *walk, size_t line, const char *scalar, struct sr_err *err)
+static int add_field(struct walk *walk, size_t line, const char *scalar, bool is_list,
+                     struct sr_err *err)
 {
     struct sr_config_source *source = walk->source;
     if (source->field_count == FIELDS_MAX) {
@@ -109,6 +110,7 @@ static int add_field(struct walk *walk, size_t line, const char *scalar, struct 
     }
     struct sr_config_field *field = &source->fields[source->field_count++];
     field->path = sr_strdup(walk->path);
+    field->is_list = is_list;
     field->line = (unsigned)line;
     field->scalar = scalar == NULL ? NULL : sr_strdup(scalar);
     return SR_OK;
@@ -137,13 +139,18 @@ static int on_scalar(struct walk *walk, size_t line, const char *text, struct sr
         extend_path(walk, text);
         level->has_key = true;
         level->key_line = line;
+        if (text[0] == 0 || strpbrk(text, ".[]") != NULL) {
+            return reject_at(
+                walk->source, err, line,
+                "a field name must not be empty or contain dots or brackets; nest the fields");
+        }
         if (sr_config_source_find(walk->source, walk->path) != NULL) {
             return sr_err_set(err, SR_INVALID, "%s:%zu: %s: given twice", walk->source->file, line,
                               walk->path);
         }
         return SR_OK;
     }
-    return add_field(walk, begin_value(walk, line), text, err);
+    return add_field(walk, begin_value(walk, line), text, false, err);
 }
 
 static int on_open(struct walk *walk, size_t line, bool is_list, struct sr_err *err)
@@ -162,7 +169,7 @@ static int on_open(struct walk *walk, size_t line, bool is_list, struct sr_err *
     if (!outer->is_list && !outer->has_key) {
         return reject_at(walk->source, err, line, "the name of a field must be text");
     }
-    int status = add_field(walk, begin_value(walk, line), NULL, err);
+    int status = add_field(walk, begin_value(walk, line), NULL, is_list, err);
     walk->levels[walk->depth++] =
         (struct level){.is_list = is_list, .path_size = strlen(walk->path)};
     return status;

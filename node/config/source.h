@@ -6,6 +6,7 @@
 #ifndef SR_NODE_CONFIG_SOURCE_H
 #define SR_NODE_CONFIG_SOURCE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -20,6 +21,7 @@ struct sr_config_field {
     char *path;    /* "cluster.members[1].zone" */
     unsigned line; /* from 1 */
     char *scalar;  /* its text; NULL for a mapping or a list */
+    bool is_list;
 };
 
 struct sr_config_source {

@@ -79,7 +79,7 @@ static void report(struct sr_clock_guard *guard, uint64_t wall_ms)
     if (has_jumped && !guard->has_jumped) {
         sr_log(SR_LOG_ERROR, "node", "the wall clock jumped, or this node was down for a long time",
                "seconds=%" PRId64 " hint=\"retention and key rotation ignore the jump. Correct "
-               "the clock or, if it is right, set cluster.clock_confirmed_ms and reload\"",
+               "the clock or, if it is right, set cluster.clock_confirmed_at and reload\"",
                (int64_t)(wall_ms - guard->reference_ms) / 1000);
     } else if (!has_jumped && guard->has_jumped) {
         sr_log(SR_LOG_INFO, "node", "the wall clock is trusted again", "");

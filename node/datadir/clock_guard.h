@@ -15,7 +15,7 @@ struct sr_clock_guard;
  * cannot be read or written is only logged. One per process. */
 struct sr_clock_guard *sr_clock_guard_start(const struct sr_datadir *dir,
                                             const struct sr_config *config);
-/* Apply cluster.clock_confirmed_ms of @config within a second. Any thread. */
+/* Apply cluster.clock_confirmed_at of @config within a second. Any thread. */
 void sr_clock_guard_configure(struct sr_clock_guard *guard, const struct sr_config *config);
 /* Stop the thread and free @guard, which may be NULL. */
 void sr_clock_guard_stop(struct sr_clock_guard *guard);

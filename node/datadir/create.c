@@ -39,7 +39,7 @@ static void describe_self(const struct sr_create *create, Strongroom__MemberInfo
     ret->client_urls = own->client_urls;
     ret->n_client_urls = own->client_urls_count;
     ret->voter = true;
-    ret->feature_level = create->config->cluster.feature_level;
+    ret->feature_level = create->config->cluster.max_feature_level;
 }
 
 /* Write DIR/joined, and keep the record for the state. Removed ids stay removed. */
@@ -134,7 +134,7 @@ struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_creat
                                                .keyring = create->dir.keyring,
                                                .cluster_id = create->dir.cluster_id,
                                                .member_id = create->dir.member_id,
-                                               .map_bytes = create->config->storage.map_bytes,
+                                               .map_bytes = create->config->storage.max_db_bytes,
                                                .disk_reserve_bytes =
                                                    create->config->storage.disk_reserve_bytes};
 }
@@ -148,7 +148,7 @@ static int finish_state(const struct sr_create *create, struct sr_store_point *r
                                        .keyring = create->dir.keyring,
                                        .cluster_id = create->dir.cluster_id,
                                        .member_id = create->dir.member_id,
-                                       .map_bytes = create->config->storage.map_bytes,
+                                       .map_bytes = create->config->storage.max_db_bytes,
                                        .must_exist = true};
     struct sr_store *store = NULL;
     int status = sr_store_open(&options, &store, err);

@@ -161,10 +161,10 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
         .cluster_id = reencrypt->dir->cluster_id,
         .member_id = reencrypt->dir->member_id,
         .must_exist = true,
-        .map_bytes = config->storage.map_bytes,
+        .map_bytes = config->storage.max_db_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
         .memtable_bytes_max = TRANSACTION_BYTES,
-        .index_buffer_entries_max = config->storage.unindexed_entries,
+        .index_buffer_entries_max = config->storage.index_buffer_entries,
         /* The copy gives up before the node has to refuse writes. */
         .disk_reserve_bytes = 2 * config->storage.disk_reserve_bytes,
         .check_bytes_max = 1, /* the writer has checked all of it */
@@ -187,8 +187,8 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
     int status = make_workdir(reencrypt, err);
     if (status == SR_OK) {
-        status =
-            copy_snapshot(reencrypt, &options, bytes, config->keys.reseal_bytes_per_second, err);
+        status = copy_snapshot(reencrypt, &options, bytes,
+                               config->encryption.reencrypt_bytes_per_second, err);
     }
     return status == SR_OK ? sr_store_open(&options, &reencrypt->copy, err) : status;
 }

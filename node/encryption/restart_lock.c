@@ -13,7 +13,7 @@
  * after it was acquired, so that a drain has time to begin. */
 #define LOCK_HOLD_MS_MIN 2000
 /* A member that has not come back by then counts as any other that is down. It is longer than any
- * client.drain_timeout_ms. */
+ * client.drain_timeout. */
 #define LOCK_HOLD_MS_MAX ((uint64_t)15 * 60 * 1000)
 /* The leader tells each second how far the members are. */
 #define PROGRESS_AGE_MS_MAX 2000
@@ -55,9 +55,9 @@ static int check_safe_to_restart(struct sr_rotation *rotation,
         }
         all_healthy = all_healthy && (members[i].healthy || !members[i].voter);
     }
-    if (!all_healthy &&
-        sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
-                          (int)rotation->config->cluster.zones_min, reason) != SR_RULE_NONE) {
+    if (!all_healthy && sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
+                                          (int)rotation->config->cluster.zone_failure_tolerance,
+                                          reason) != SR_RULE_NONE) {
         return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", reason);
     }
     return SR_OK;
@@ -111,7 +111,7 @@ int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, stru
     }
     /* A member that received SIGTERM before it saw our lock does not wait for us. Check again when
      * the leader has had time to report it. */
-    (void)sr_clock_sleep(rotation->config->peer.election_timeout_ms, &rotation->stop);
+    (void)sr_clock_sleep(rotation->config->raft.election_timeout_ms, &rotation->stop);
     return check_restart(rotation, err);
 }
 

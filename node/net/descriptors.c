@@ -32,7 +32,7 @@ size_t sr_descriptors_for(size_t clients)
     if (slots >= clients) {
         return clients;
     }
-    sr_log(SR_LOG_WARN, "node", "fewer clients than client.connections_max",
+    sr_log(SR_LOG_WARN, "node", "fewer clients than client.max_connections",
            "connections_max=%zu hint=\"raise the hard limit of open files (LimitNOFILE)\"",
            (size_t)slots);
     return (size_t)slots;

@@ -95,7 +95,8 @@ static void open_port(const struct sr_config *config, struct sr_err *err)
     struct sr_tls_files tls = {0};
     struct sr_admin_options options = {.listen = config->admin.listen,
                                        .loopback_listen = config->admin.loopback_listen,
-                                       .unauthenticated_probes = config->admin.open_probes,
+                                       .unauthenticated_probes =
+                                           config->admin.unauthenticated_probes,
                                        .node_name = config->name,
                                        .zone = sr_config_self(config)->zone,
                                        .cluster_name = config->cluster.name,

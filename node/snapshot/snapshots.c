@@ -66,7 +66,7 @@ struct sr_snapshots *sr_snapshots_start(const struct sr_snapshots_options *optio
     snapshots->options = *options;
     struct sr_snapshot_sender_options sender = {
         .store = options->store,
-        .bytes_per_second = options->config->image.bytes_per_second,
+        .bytes_per_second = options->config->raft.snapshot_bytes_per_second,
         .on_progress = on_progress,
         .arg = snapshots,
     };
@@ -84,7 +84,7 @@ void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consen
         .member_id = dir->member_id,
         .keyring = dir->keyring,
         .store = snapshots->options.store,
-        .map_bytes = config->storage.map_bytes,
+        .map_bytes = config->storage.max_db_bytes,
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .feature_level = snapshots->options.feature_level,
         .tls = &snapshots->options.tls,
@@ -145,5 +145,5 @@ sr_snapshots_receiver_metrics(const struct sr_snapshots *snapshots)
 
 void sr_snapshots_configure(struct sr_snapshots *snapshots, const struct sr_config *config)
 {
-    sr_snapshot_sender_set_rate(snapshots->sender, config->image.bytes_per_second);
+    sr_snapshot_sender_set_rate(snapshots->sender, config->raft.snapshot_bytes_per_second);
 }

@@ -169,7 +169,7 @@ void sr_master_keys_free(struct sr_master_keys *master_keys)
 
 const char *sr_master_key_setting(const struct sr_master_key_source *source)
 {
-    return source->command != NULL      ? "kek_command"
-           : source->credential != NULL ? "kek_credential"
-                                        : "kek_file";
+    return source->command != NULL      ? "encryption.master_key.command"
+           : source->credential != NULL ? "encryption.master_key.credential"
+                                        : "encryption.master_key.file";
 }

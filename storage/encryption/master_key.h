@@ -39,7 +39,8 @@ int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_
                         struct sr_master_keys **ret, struct sr_err *err);
 void sr_master_keys_free(struct sr_master_keys *master_keys); /* wipes; NULL is fine */
 
-/* "kek_file", "kek_command" or "kek_credential". */
+/* "encryption.master_key.file", "encryption.master_key.command" or
+ * "encryption.master_key.credential". */
 const char *sr_master_key_setting(const struct sr_master_key_source *source);
 
 #endif

@@ -35,7 +35,7 @@ def test_a_majority_that_has_moved_is_told_by_hand(cluster):
         assert node.stop() == 0
         node.peer_port = free_port()
     for node in cluster.nodes:
-        node.places = [{"name": other.name, "peer_address": other.peer_address}
+        node.address_overrides = [{"name": other.name, "peer_address": other.peer_address}
                        for other in cluster.nodes if other is not node]
         node.write_config()
         node.start()
@@ -46,7 +46,7 @@ def test_a_majority_that_has_moved_is_told_by_hand(cluster):
         cluster.strongroom("member", "update", node.name, "--peer-address", node.peer_address)
     for node in cluster.nodes:
         assert node.stop() == 0
-        node.places = None
+        node.address_overrides = None
         node.write_config()
         node.start()
         cluster.wait_ready()

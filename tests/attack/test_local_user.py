@@ -41,7 +41,7 @@ def as_nobody(*command):
 def test_files_of_a_node_are_its_own(open_to_all):
     node = open_to_all.nodes[0]
     assert as_nobody("ls", node.dir).returncode == 0  # or the rest would show nothing
-    files = [node.kek_path, *node.data_dir.rglob("*")]
+    files = [node.master_key_path, *node.data_dir.rglob("*")]
     assert len(files) > 8
     for file in files:
         assert as_nobody("cat", file).returncode != 0, file
@@ -56,4 +56,4 @@ def test_nothing_of_its_process_can_be_read(open_to_all):
     for file in ("environ", "maps", "mem", "fd/0"):
         assert as_nobody("cat", f"/proc/{pid}/{file}").returncode != 0, file
     command = as_nobody("cat", f"/proc/{pid}/cmdline").stdout
-    assert open_to_all.nodes[0].kek_path.read_bytes().strip() not in command
+    assert open_to_all.nodes[0].master_key_path.read_bytes().strip() not in command

@@ -56,7 +56,7 @@ def test_a_node_that_was_told_so_by_an_older_version_can_be_used(cluster, liar, 
     old, node.data_dir = node.data_dir, tmp_path / "new"
     node.write_config()
     report = subprocess.run([STRONGROOM, "recover", "--config", node.config_path, "--survivor",
-                             f"{old}={node.kek_path}", "--report"], capture_output=True, text=True,
+                             f"{old}={node.master_key_path}", "--report"], capture_output=True, text=True,
                             timeout=PATIENCE_S, check=False)
     assert report.returncode == 0, report.stderr
     assert "most is in" in report.stdout

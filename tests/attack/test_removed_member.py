@@ -17,7 +17,7 @@ HEADER = 116  # SR_ARCHIVE_HEADER_BYTES; then a byte for whom, and the id of the
 
 @pytest.fixture
 def shipping(tmp_path):
-    shipping = Shipping(tmp_path, drill_every_ms=1000)
+    shipping = Shipping(tmp_path, restore_test={"min_interval": "1s"})
     try:
         shipping.cluster.start()
         yield shipping

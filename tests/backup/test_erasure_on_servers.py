@@ -51,7 +51,7 @@ def fleet_on(server_of, tmp_path):
     def make(name, lock=False):
         server, bucket = server_of(name), f"bucket-{next(bucket_numbers)}"
         server.client().make_bucket(bucket, lock=lock)
-        fleet = Fleet(S3Target(server, bucket, tmp_path), tmp_path, claim_timeout_ms=1000, drill=False)
+        fleet = Fleet(S3Target(server, bucket, tmp_path), tmp_path, claim_timeout="1s", restore_test={"enabled": False})
         del fleet.cluster.nodes[1:]
         made.append(fleet)
         return fleet
@@ -97,7 +97,7 @@ def restore(fleet, revision):
     fleet.destroy()
     fleet.cluster.strongroom("restore", "--target", "far", "--recovery-key", fleet.recovery_key,
                              "--config", node.config_path, "--at", str(revision))
-    node.offsite = None
+    node.backup = None
     start_with_subjects(fleet.cluster)
     return records(node)
 
@@ -132,7 +132,7 @@ def test_an_erasure_stays_open_until_the_server_shows_that_no_version_is_left(fl
     set_versioning(fleet.s3, "Enabled")
     with Faults(fleet.s3.ceph, lambda request: next(
             (fault for word, fault in list(faulty.items()) if word in request.query), None)) as proxy:
-        node.offsite["targets"][0]["endpoint"] = proxy.endpoint
+        node.backup["targets"][0]["endpoint"] = proxy.endpoint
         start_with_people(fleet)
         for key in key_objects(fleet.s3):
             fleet.s3.client.call("DELETE", f"/{fleet.s3.bucket}/{key}")
@@ -152,7 +152,7 @@ def test_minio_with_default_retention_gets_backups(fleet_on, tmp_path):
     fleet = fleet_on("Minio", lock=True)
     lock_by_default(fleet)
     (tmp_path / "keys").mkdir()
-    fleet.cluster.nodes[0].offsite["targets"][0]["subject_keys_url"] = f"file://{tmp_path}/keys"
+    fleet.cluster.nodes[0].backup["targets"][0]["subject_keys_url"] = f"file://{tmp_path}/keys"
     revision = start_with_people(fleet)
     assert erase(fleet.cluster, "person/1/")["complete"]
     assert sorted(restore(fleet, revision)) == [b"person/%d/a" % i for i in (2, 3, 4)]

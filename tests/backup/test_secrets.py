@@ -135,7 +135,7 @@ def test_nothing_that_was_planted_is_found(planted):
     private = fleet.recovery_key.read_text().split()[1].encode()
     secrets = [NAME, NAME[8:18], VALUE, VALUE[:9], SECRET_KEY.encode(), SECRET_KEY[:16].encode(),
                private, base64.b64decode(private)[:32].hex().encode(),
-               *(node.kek_path.read_bytes().strip() for node in fleet.cluster.nodes)]
+               *(node.master_key_path.read_bytes().strip() for node in fleet.cluster.nodes)]
     needles = {writing for secret in secrets for writing in writings(secret)}
     needles |= {bytes.fromhex(secret.decode()) for secret in secrets
                 if re.fullmatch(rb"[0-9a-f]{64}", secret)}

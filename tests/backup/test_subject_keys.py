@@ -11,10 +11,10 @@ from harness.erasure.investigator import Investigator
 
 @pytest.fixture
 def fleet(locked, tmp_path):
-    made = Fleet(locked, tmp_path, claim_timeout_ms=2000)
+    made = Fleet(locked, tmp_path, claim_timeout="2s")
     del made.cluster.nodes[1:]
     made.nodes = made.cluster.nodes
-    made.nodes[0].offsite["targets"][0].update(lock="compliance", lock_days=365)
+    made.nodes[0].backup["targets"][0].update(object_lock_mode="compliance", object_lock_days=365)
     yield made
     made.cluster.close()
 
@@ -32,7 +32,7 @@ def investigate(fleet):
 
 def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     cluster, [node] = fleet.cluster, fleet.nodes
-    target = node.offsite["targets"][0]
+    target = node.backup["targets"][0]
     start_with_subjects(cluster)
     revision = fleet.wait_shipped(max(put(node, b"person/%d/a" % i, b"%d" % i) for i in (1, 2, 3)))
     assert list(investigate(fleet).opens(b"person/1/")) == [b"1"]

@@ -44,15 +44,15 @@ class Shipping:
     def configure(self):
         common = {"region": REGION, "ca_file": self.ceph.ca, "credentials_file": self.credentials,
                   "part_bytes": 5 * MIB}
-        self.node.offsite = {
-            "recovery_keys": [self.path / "recovery.pub"], "every_ms": DAY_MS, "spread_ms": 0,
-            "changes_every_ms": 200, "claim_timeout_ms": 2000,
-            "retention": {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "changes_days": 0},
+        self.node.backup = {
+            "recovery_keys": [self.path / "recovery.pub"], "full_interval": "1d", "jitter": "0",
+            "incremental_interval": "200ms", "claim_timeout": "2s",
+            "retention": {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
             "targets": [
                 {"name": "far", "url": "s3://far/db", "endpoint": self.faults.endpoint, **common,
-                 "attempts": 2},
+                 "max_attempts": 2},
                 {"name": "vault", "url": "s3://vault/db", "endpoint": self.ceph.endpoint, **common,
-                 "lock": "governance", "lock_days": 1}]}
+                 "object_lock_mode": "governance", "object_lock_days": 1}]}
         self.node.write_config()
 
     def close(self):

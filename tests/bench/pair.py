@@ -15,7 +15,7 @@ import subprocess
 import time
 
 TURN_S = 0.1
-SETTINGS = {"election_timeout_ms": 1000}  # of both clusters: a turn must not cause an election
+SETTINGS = {"election_timeout": "1s"}  # of both clusters: a turn must not cause an election
 SETTLE_S = 3  # for the last flush
 
 

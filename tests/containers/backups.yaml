@@ -3,6 +3,6 @@
 extraVolumes: [{name: backups, hostPath: {path: /var/lib/backups}}]
 extraVolumeMounts: [{name: backups, mountPath: /backups}]
 config:
-  offsite:
+  backup:
     recovery_keys: [/etc/strongroom/recovery.pub]
     targets: [{name: shared, url: "file:///backups"}]

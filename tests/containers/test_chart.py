@@ -23,5 +23,5 @@ def test_an_empty_list_opens_no_port(tools, sandbox):
 
 
 def test_large_numbers_get_no_exponent(tools, sandbox):
-    made = rendered(sandbox, "config", {"config": {"storage": {"map_bytes": 1 << 40}}})
-    assert f"map_bytes: {1 << 40}" in made["data"]["n1.yaml"]
+    made = rendered(sandbox, "config", {"config": {"storage": {"max_db_bytes": 1 << 40}}})
+    assert f"max_db_bytes: {1 << 40}" in made["data"]["n1.yaml"]

@@ -72,7 +72,7 @@ def test_a_killed_node_comes_back(kube):
 
 def test_an_upgrade_restarts_nobody_and_a_roll_fails_no_put(kube):
     before = addresses(kube)
-    kube.run(f"{UPGRADE} --set podAnnotations.new=one,config.log.format=json,config.storage.log_keep_bytes=500000000")
+    kube.run(f"{UPGRADE} --set podAnnotations.new=one,config.log.format=json,config.raft.log_retention_bytes=500000000")
     assert addresses(kube) == before
     written = kube.run(f"""
         kubectl exec deploy/records-console -- sh -ec \

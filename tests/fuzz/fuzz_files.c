@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const char node[] = "name: n1\n"
                            "data_dir: %s\n"
-                           "kek_file: /k\n"
+                           "encryption: {master_key: {file: /k}}\n"
                            "cluster:\n"
                            "  name: records\n"
                            "  members:\n"

@@ -45,7 +45,7 @@ def full_node(directory):
     cluster = Cluster(directory, 1)
     node = cluster.nodes[0]
     config = node.config()
-    config["client"].update(request_timeout_ms=2000, loops=1)
+    config["client"].update(request_timeout="2s", threads=1)
     node.config_path.write_text(to_yaml(config) + "\n")
     try:
         cluster.start()

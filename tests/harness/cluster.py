@@ -80,6 +80,18 @@ class Pki:
         return (self.dir / file).read_bytes()
 
 
+def nested(settings, config=None):
+    """Puts settings with dotted names, such as {"client.tls.crl": value}, into config or into a new dict."""
+    config = {} if config is None else config
+    for name, value in settings.items():
+        *sections, key = name.split(".")
+        parent = config
+        for section in sections:
+            parent = parent.setdefault(section, {})
+        parent[key] = value
+    return config
+
+
 def to_yaml(value, indent=0):
     """Enough YAML for a configuration: mappings, lists, strings and numbers."""
     pad = "  " * indent
@@ -101,7 +113,7 @@ def to_yaml(value, indent=0):
 
 
 class Node:
-    """One strongroomd. Its directory has config.yaml, kek, data/ and log."""
+    """One strongroomd. Its directory has config.yaml, master.key, data/ and log."""
 
     def __init__(self, cluster, name, zone):
         self.cluster = cluster
@@ -119,20 +131,19 @@ class Node:
         self.data_dir = self.dir / "data"
         self.log_path = self.dir / "log"
         self.config_path = self.dir / "config.yaml"
-        self.kek_path = self.dir / "kek"
-        self.kek = None  # a setting in place of kek_file
-        self.keys = None  # a section of the configuration
+        self.master_key_path = self.dir / "master.key"
+        self.master_key = None  # the source of the master key, such as {"command": ...}; None: the file
+        self.encryption = None  # keys of that section, such as {"data_key.max_uses": 5}
         self.process = None
-        self.image = None  # these two: sections of the configuration
-        self.offsite = None
+        self.backup = None
         self.audit = None
         self.subjects = None  # erasure.subjects
-        self.grace_period_ms = 0  # erasure.grace_period_ms; None: the default
-        self.places = None  # peer.places
+        self.grace_period_ms = 0  # erasure.grace_period; None: the default
+        self.address_overrides = None  # peer.address_overrides
         self.administrators = None  # cluster.administrators
         self.bootstrap_delay_ms = 0
         cluster.pki.node(name, self.address)
-        subprocess.run([STRONGROOM, "keygen", "--out", self.kek_path], check=True,
+        subprocess.run([STRONGROOM, "keygen", "--out", self.master_key_path], check=True,
                        capture_output=True)
 
     @property
@@ -144,28 +155,29 @@ class Node:
         tls = {"certificate": pki.path(f"{self.name}.crt"),
                "private_key": pki.path(f"{self.name}.key"),
                "ca": pki.path("ca.crt")}
+        master_key = self.master_key or {"file": self.master_key_path}
+        storage = {"disk_reserve_bytes": 1 << 20, **self.cluster.storage}
         return {
             "name": self.name,
             "data_dir": self.data_dir,
-            **(self.kek or {"kek_file": self.kek_path}),
             **self.cluster.top_level,
-            **({"keys": self.keys} if self.keys else {}),
+            "encryption": nested({**{f"master_key.{key}": value for key, value in master_key.items()},
+                                  **(self.encryption or {})}),
             "cluster": self.cluster_config(),
-            "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "loops": 2,
+            "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "threads": 2,
                        **self.cluster.client},
             "peer": {"listen": f"{self.address}:{self.peer_port}", "tls": tls,
-                     "election_timeout_ms": self.cluster.election_timeout_ms, "tick_ms": 25,
-                     **self.cluster.peer,
-                     **({"places": self.places} if self.places else {})},
+                     **({"address_overrides": self.address_overrides} if self.address_overrides else {})},
+            "raft": {"election_timeout": f"{self.cluster.election_timeout_ms}ms", "tick_interval": "25ms",
+                     **{key: value for key, value in storage.items() if key.startswith("log_")}, **self.cluster.raft},
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
-            "storage": {"disk_reserve_bytes": 1 << 20, **self.cluster.storage},
+            "storage": {key: value for key, value in storage.items() if not key.startswith("log_")},
             **({"erasure": {"subjects": self.subjects,
                             **({} if self.grace_period_ms is None else
-                               {"grace_period_ms": self.grace_period_ms})}} if self.subjects else {}),
-            **({"image": self.image} if self.image else {}),
-            **({"offsite": self.offsite} if self.offsite else {}),
+                               {"grace_period": f"{self.grace_period_ms}ms"})}} if self.subjects else {}),
+            **({"backup": self.backup} if self.backup else {}),
             **({"audit": self.audit} if self.audit else {}),
-            **({"login": self.cluster.login} if self.cluster.login else {}),
+            **({"auth": self.cluster.auth} if self.cluster.auth else {}),
             "log": {"level": "info"},
         }
 
@@ -180,7 +192,7 @@ class Node:
                     "client_urls": [node.endpoint]} for node in nodes]
         config = {"name": self.cluster.name, "members": members}
         if self.bootstrap_delay_ms is not None:
-            config["bootstrap_delay_ms"] = self.bootstrap_delay_ms
+            config["bootstrap_delay"] = f"{self.bootstrap_delay_ms}ms"
         if self.administrators:
             config["administrators"] = self.administrators
         return {**config, "join": self.join} if self.join else config
@@ -249,12 +261,12 @@ class Cluster:
     network.py) each zone is a host of its own, otherwise all are on the loopback address."""
 
     def __init__(self, directory, size=0, name="test", election_timeout_ms=300, storage=None,
-                 zones=None, network=None, login=None, client=None, peer=None):
+                 zones=None, network=None, auth=None, client=None):
         self.top_level = {}  # settings outside the sections
-        self.peer = peer or {}
+        self.raft = {}
         self.client = client or {}
-        self.storage = storage or {}
-        self.login = login or {}
+        self.storage = storage or {}  # keys of the storage section, and the log_* keys of the raft section
+        self.auth = auth or {}
         self.network = network
         self.dir = pathlib.Path(directory)
         self.name = name
@@ -277,7 +289,7 @@ class Cluster:
         """Initializes all data directories, but elects no leader. The nodes are stopped afterward."""
         configs = {node: node.config_path.read_text() for node in self.nodes}
         for node, text in configs.items():
-            node.config_path.write_text(re.sub(r"election_timeout_ms: \d+", "election_timeout_ms: 60000", text))
+            node.config_path.write_text(re.sub(r"election_timeout: \w+", "election_timeout: 1m", text))
             node.start()
         for node in self.nodes:
             wait_for(node.status, f"{node.name} to bootstrap")

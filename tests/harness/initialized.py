@@ -39,7 +39,7 @@ class Initialized:
         ports = {**self.ports, "2382": self.page_ports[i]}
         text = re.sub(r":(23\d\d)\b", lambda m: f":{ports[m[1]]}", (etc / "strongroom.yaml").read_text())
         text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib/strongroom", f"{etc}/data")
-        text = text.replace("0.0.0.0", f"127.0.0.{i}").replace("cluster:\n", "cluster:\n  bootstrap_delay_ms: 0\n")
+        text = text.replace("0.0.0.0", f"127.0.0.{i}").replace("cluster:\n", "cluster:\n  bootstrap_delay: 0\n")
         (etc / "here").write_text(text + "storage: {disk_reserve_bytes: 1048576}\n")
         with open(etc / "log", "w") as log:
             process = self.stack.enter_context(subprocess.Popen([STRONGROOMD, "--config", etc / "here"], stderr=log))

@@ -75,7 +75,7 @@ def hkdf(key, label, salt=b""):
 
 
 def master_key(node):
-    return bytes.fromhex(node.kek_path.read_text().split()[0])
+    return bytes.fromhex(node.master_key_path.read_text().split()[0])
 
 
 def data_keys(node, kek=None):

@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from harness.cluster import to_yaml
+from harness.cluster import nested, to_yaml
 from harness.command import told
 
 SOAK = bool(os.environ.get("STRONGROOM_SOAK"))
@@ -16,13 +16,7 @@ soak_only = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK runs it")
 def configure(node, settings):
     """Write its usual configuration, with {"client.tls.crl": value} put in."""
     config = json.loads(json.dumps(node.config(), default=str))  # no two ports share a section
-    for name, value in settings.items():
-        *sections, field = name.split(".")
-        place = config
-        for section in sections:
-            place = place.setdefault(section, {})
-        place[field] = value
-    node.config_path.write_text(to_yaml(config) + "\n")
+    node.config_path.write_text(to_yaml(nested(settings, config)) + "\n")
 
 
 def reload(node, settings, **options):

@@ -12,8 +12,8 @@ VALUE_BYTES = 300_000
 # What the leader keeps in memory for those that lag is 16 MiB and a bit: more than that.
 VALUES = 110
 # Log and tables as small as they can be; a quarter of a second or more for each megabyte.
-STORAGE = {"log_segment_bytes": 65536, "log_keep_bytes": 0, "memtable_entries": 32,
-           "unindexed_entries": 64}
+STORAGE = {"log_segment_bytes": 65536, "log_retention_bytes": 0, "memtable_entries": 32,
+           "index_buffer_entries": 64}
 
 
 @pytest.fixture

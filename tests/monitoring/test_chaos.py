@@ -126,7 +126,7 @@ WINDOWS_S = {"FailedLogins": 300, "SlowSyncs/n3": 120}
 
 @pytest.fixture
 def there(tmp_path):
-    made = Shipping(tmp_path, every_ms=DAY_MS, changes_every_ms=5000, claim_timeout_ms=10000)
+    made = Shipping(tmp_path, full_interval="1d", incremental_interval="5s", claim_timeout="10s")
     made.cluster.election_timeout_ms = 1000
     made.cluster.storage = {"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 20 * disk.MIB}
     with contextlib.ExitStack() as stack:
@@ -134,7 +134,7 @@ def there(tmp_path):
             node.disk = disk.Disk(node.dir / "disk", 96 * disk.MIB)
             stack.callback(node.disk.close)
             node.data_dir = node.disk.mountpoint / "data"
-            node.cluster_config = lambda plain=node.cluster_config: {**plain(), "replica_check_ms": 5000}
+            node.cluster_config = lambda plain=node.cluster_config: {**plain(), "consistency_check_interval": "5s"}
             node.write_config()
         stack.callback(made.cluster.close)
         for node in made.nodes:

@@ -21,7 +21,7 @@ from harness.go import program
 
 @contextlib.contextmanager
 def strongroom(directory, progress_ms):
-    with contextlib.closing(Cluster(directory, 1, client={"watch_progress_ms": progress_ms})) as cluster:
+    with contextlib.closing(Cluster(directory, 1, client={"watch_progress_interval": f"{progress_ms}ms"})) as cluster:
         cluster.start()
         yield {"Endpoints": [cluster.nodes[0].endpoint], "CA": cluster.pki.path("ca.crt"),
                "Cert": cluster.pki.path("app.crt"), "Key": cluster.pki.path("app.key")}

@@ -16,8 +16,8 @@ void audit_init(struct world *world)
     static char prefix[] = "r0";
     static char *reads[] = {prefix};
     world->config.audit.enabled = world_chance(world, 2);
-    world->config.audit.reads = reads;
-    world->config.audit.reads_count = world->config.audit.enabled && world_chance(world, 3);
+    world->config.audit.read_prefixes = reads;
+    world->config.audit.read_prefixes_count = world->config.audit.enabled && world_chance(world, 3);
 }
 
 uint64_t audit_next(const struct world *world)
@@ -100,7 +100,7 @@ static bool fits(const struct world *world, const struct op *op, const struct ta
 {
     if (!op_writes(op)) {
         bool is_audited = op->kind >= OP_READ && op->key == AUDITED_KEY &&
-                          world->config.audit.reads_count > 0 && op->state == OP_DONE;
+                          world->config.audit.read_prefixes_count > 0 && op->state == OP_DONE;
         return !is_audited || tally->reads > 0;
     }
     if (op->state == OP_DONE && op->invoked_ns > world->audit.enabled_ns) {

@@ -14,7 +14,7 @@
 
 static uint64_t tick_ns(const struct world *world)
 {
-    return world->config.peer.tick_ms * WORLD_MS;
+    return world->config.raft.tick_interval_ms * WORLD_MS;
 }
 
 /* ---- life ---- */
@@ -191,7 +191,7 @@ void member_stop(struct member *member)
     sr_core_step(member->core);
     member->stopping = true;
     member->stop_at_ns =
-        member->world->now_ns + 2 * WORLD_MS * member->world->config.peer.election_timeout_ms;
+        member->world->now_ns + 2 * WORLD_MS * member->world->config.raft.election_timeout_ms;
 }
 
 static void end_stop(struct member *member)

@@ -286,7 +286,7 @@ void member_api_start(struct member *member)
                     .audit = sr_audit_policy_of(&world->config),
                     .feature_level = feature_level,
                     .watch_metrics = &api->watch_metrics,
-                    .watch_progress_interval_ms = world->config.client.watch_progress_ms},
+                    .watch_progress_interval_ms = world->config.client.watch_progress_interval_ms},
         .loop_count = world_chance(world, 4) ? MEMBER_LOOPS_MAX : 1};
     sr_mailbox_init(&api->proposals, SIZE_MAX, ignore_mail, NULL);
     sr_mailbox_init(&api->reads, SIZE_MAX, ignore_mail, NULL);

@@ -8,7 +8,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "node/config/validate.h"
 
 /* How long a cluster that is whole again may take to serve, and to agree. Virtual, so generous. */
 #define SETTLE_MS 120000
@@ -146,13 +145,12 @@ size_t world_leader(struct world *world)
 
 static void configure(struct world *world)
 {
-    const struct sr_config_source empty_file = {.file = ""};
-    sr_config_apply_defaults(&empty_file, &world->config);
+    sr_config_set_defaults(&world->config);
     if (world_chance(world, 2)) { /* by default, no life would see a progress notification */
-        world->config.client.watch_progress_ms = (unsigned)world_skewed(world, 100, 3000);
+        world->config.client.watch_progress_interval_ms = (unsigned)world_skewed(world, 100, 3000);
     }
     if (world_chance(world, 3)) {
-        world->config.peer.rollback_timeout_ms = 0; /* never */
+        world->config.raft.rollback_timeout_ms = 0; /* never */
     }
     audit_init(world);
 }
@@ -236,11 +234,11 @@ static bool agreed(struct world *world)
  * docs/operations/rollback.md says. With fixed members, no such help is needed or given. */
 static bool recovers(struct world *world, bool (*done)(struct world *world))
 {
-    if (world->config.peer.rollback_timeout_ms == 0 && world->roster.changes &&
+    if (world->config.raft.rollback_timeout_ms == 0 && world->roster.changes &&
         !world_run_until(world, SETTLE_MS / 4, done) && !world_is_broken(world) &&
         world->roster.latest.removed != 0) {
         world_trace(world, "operator sets a rollback timeout");
-        world->config.peer.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
+        world->config.raft.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
         faults_blackout(world);
     }
     return world_run_until(world, SETTLE_MS, done);

@@ -159,7 +159,7 @@ def test_keys(site):
         return node.run(script, **CLIENT, NAME="n2", KEK_FILE=KEY, CONFIG=CONFIG, **variables)
 
     def use(setting, drop_in):
-        run(f"""sed -i '/^kek_/d' {CONFIG}; echo "$SETTING" >>{CONFIG}
+        run(f"""sed -i '/^encryption:/,+2d' {CONFIG}; printf 'encryption:\\n  master_key:\\n    %s\\n' "$SETTING" >>{CONFIG}
             mkdir -p /etc/systemd/system/strongroom.service.d; echo "$DROP_IN" >$_/key.conf
             systemctl daemon-reload; {restart}""", SETTING=setting, DROP_IN=drop_in)
 
@@ -167,7 +167,7 @@ def test_keys(site):
     run("\n".join([restart, rewrap, finish]))
 
     run(f"systemd-creds encrypt --name master.key {KEY} /etc/strongroom/master.cred")
-    use("kek_credential: master.key", for_credential)
+    use("credential: master.key", for_credential)
     run("systemd-run --pipe --wait -p LoadCredentialEncrypted=master.key:/etc/strongroom/master.cred "
         f"strongroomd --config {CONFIG} --check")
 
@@ -178,13 +178,13 @@ def test_keys(site):
         {pkcs11} new >master.wrapped; chown -R strongroom /var/lib/softhsm/tokens/*""",
         PKCS11_MODULE=module, PKCS11_HASH="SHA-1")
     unwrap = f"{pkcs11} open /etc/strongroom/master.wrapped"
-    use(f"kek_command: {unwrap} && cat {KEY}", for_token)
+    use(f"command: {unwrap} && cat {KEY}", for_token)
     pid = node.unit("MainPID")
     run(f"{rewrap}; strongroom key rotate data n2; strongroom key wait --for 120")
     assert node.unit("MainPID") == pid
-    use(f"kek_command: cat {KEY} && {unwrap}", for_token)
+    use(f"command: cat {KEY} && {unwrap}", for_token)
     run(rewrap)
-    use(f"kek_file: {KEY}", "")
+    use(f"file: {KEY}", "")
     assert "penicillin" in enter("strongroom get ada", node)
 
 
@@ -210,7 +210,7 @@ def test_directory_target(site):
     words = first.run("strongroom keygen --recovery --out /srv/recovery.pub", "strongroom")
     first.run('umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
     first.run(f"{MAKE_DIR} {TARGET}; cp /srv/recovery.pub /var/backups")
-    configure(site, "offsite",
+    configure(site, "backup",
               f"{{recovery_keys: [/var/backups/recovery.pub], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
     first.run("timeout 60 strongroom snapshot now", **CLIENT)
 
@@ -290,7 +290,7 @@ def spares(site):
 def test_from_etcd_and_back(spares, request):
     node = spares[0]
     request.addfinalizer(lambda: node.run("systemctl stop etcd back || true"))
-    node.run(f"sed -i '/^login:/,/password_classes/d' {CONFIG}")  # the etcd has no users
+    node.run(f"sed -i '/^auth:/,/password_min_classes/d' {CONFIG}")  # the etcd has no users
     node.run("apt-get install -y --no-install-recommends etcd-server etcd-client; etcdctl put bob aspirin")
     save, from_file, start, live, add_role, grant_role, save_ours, restore = commands_in("from-etcd")
     own = {"STRONGROOM_ENDPOINTS": "n4.example:2379"}

@@ -31,22 +31,22 @@ static const struct {
 
 static void print_help(void)
 {
-    fputs(
-        "usage: strongroom evidence [--since TIME] [--record KEY | --prefix PREFIX] [OPTION]...\n"
-        "\n"
-        "Answers an inspector's questions from the running cluster, each with the command that\n"
-        "shows it. It takes an administrator with the role root, and reads the whole audit log\n"
-        "of every member. The result has names of users and keys, and no values. Exits with 1\n"
-        "if something could not be found out, and with 4 if an answer needs attention.\n"
-        "\n"
-        "    strongroom evidence --prefix person/4711/ -o html > evidence.html\n"
-        "\n"
-        "  --since TIME         list no events before, as 2026-01-31T12:00:00Z or 2026-01-31\n"
-        "  --record KEY         tell who touched this record\n"
-        "  --prefix PREFIX      or any whose key begins so\n"
-        "  --key-service NAME   state where kek_command gets the master keys; the page quotes it\n"
-        "  --html               print one page for a browser; the same as -o html\n" REMOTE_HELP,
-        stdout);
+    fputs("usage: strongroom evidence [--since TIME] [--record KEY | --prefix PREFIX] [OPTION]...\n"
+          "\n"
+          "Answers an inspector's questions from the running cluster, each with the command that\n"
+          "shows it. It takes an administrator with the role root, and reads the whole audit log\n"
+          "of every member. The result has names of users and keys, and no values. Exits with 1\n"
+          "if something could not be found out, and with 4 if an answer needs attention.\n"
+          "\n"
+          "    strongroom evidence --prefix person/4711/ -o html > evidence.html\n"
+          "\n"
+          "  --since TIME         list no events before, as 2026-01-31T12:00:00Z or 2026-01-31\n"
+          "  --record KEY         tell who touched this record\n"
+          "  --prefix PREFIX      or any whose key begins so\n"
+          "  --key-service NAME   state where encryption.master_key.command gets the master keys; "
+          "the page quotes it\n"
+          "  --html               print one page for a browser; the same as -o html\n" REMOTE_HELP,
+          stdout);
 }
 
 static int read_options(struct report *report, int argc, char **argv)

@@ -193,7 +193,7 @@ void report_record_access(struct report *report)
             key);
     } else if (reads != NULL) {
         report_add_finding(report, REPORT_ATTENTION,
-                           "audit.reads does not cover %s: who read it is not known.", key);
+                           "audit.read_prefixes does not cover %s: who read it is not known.", key);
     }
     report_add_audit_entries(report, REPORT_TOPIC_RECORD);
 }

@@ -37,7 +37,7 @@ static void add_decryption_key(struct report *report, json_t *rows, const char *
                        "fingerprint", report_json_text(key->fingerprint), "source",
                        report_json_text(key->source));
     }
-    bool is_command = is_master && strcmp(key->source, "kek_command") == 0;
+    bool is_command = is_master && strcmp(key->source, "encryption.master_key.command") == 0;
     if (is_command && report->key_service != NULL) {
         report_add_finding(
             report, REPORT_OK,

@@ -32,8 +32,8 @@ static int find_destination(struct restore *restore)
     struct sr_config *config = restore->config;
     const char *path = restore->to != NULL ? restore->to : config->data_dir;
     restore->data_dir = config->data_dir;
-    int status = sr_destination_resolve(path, config->kek_file, "restoring", &restore->destination,
-                                        &restore->err);
+    int status = sr_destination_resolve(path, config->master_key_file, "restoring",
+                                        &restore->destination, &restore->err);
     config->data_dir = restore->destination.path;
     return status;
 }

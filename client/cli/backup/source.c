@@ -16,7 +16,7 @@
 
 const char source_help[] =
     "  --from URL               where the snapshots are: s3://BUCKET/PREFIX or file:///DIR\n"
-    "  --target NAME            instead of --from: a target of offsite.targets in the\n"
+    "  --target NAME            instead of --from: a target of backup.targets in the\n"
     "                           configuration\n"
     "  --endpoint URL, --region NAME, --ca-file FILE, --credentials-file FILE,\n"
     "  --profile NAME, --proxy URL, --virtual-host\n"
@@ -129,7 +129,7 @@ static bool same_url(const char *a, const char *b)
 static const struct sr_config_target *find_target(const struct source *source,
                                                   const struct sr_config *config)
 {
-    const struct sr_config_backup *backup = config != NULL ? config->offsite : NULL;
+    const struct sr_config_backup *backup = config != NULL ? config->backup : NULL;
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
         const struct sr_config_target *target = &backup->targets[i];
         if (source->target != NULL ? strcmp(target->name, source->target) == 0
@@ -170,7 +170,7 @@ static int resolve_target(const struct source *source, const struct sr_config *c
                           source->target);
     }
     if (found != NULL) {
-        *ret = sr_config_target_of(config->offsite, found);
+        *ret = sr_config_target_of(config->backup, found);
         /* This setting limits where archives are written, not where they are read. */
         ret->allowed_regions = NULL;
         ret->allowed_regions_count = 0;

@@ -112,7 +112,7 @@ static int import_cluster(struct import *import)
 {
     struct sr_err *err = &import->err;
     const struct sr_config *config = import->config;
-    int status = sr_destination_resolve(config->data_dir, config->kek_file, "importing",
+    int status = sr_destination_resolve(config->data_dir, config->master_key_file, "importing",
                                         &import->destination, err);
     if (status == SR_OK) {
         status = sr_destination_check(&import->destination, err);

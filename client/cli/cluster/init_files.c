@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/duration.h"
 #include "base/secret.h"
 #include "base/tree.h"
 #include "client/cli/cluster/init_files.h"
@@ -121,7 +122,8 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
         return succeeded(-1, name, err);
     }
     fprintf(out,
-            "name: \"%s\"\ndata_dir: /var/lib/strongroom\nkek_file: " ETC "master.key\n"
+            "name: \"%s\"\ndata_dir: /var/lib/strongroom\n"
+            "encryption:\n  master_key:\n    file: " ETC "master.key\n"
             "cluster:\n  name: \"%s\"\n  administrators: [root]\n  members:\n",
             name, plan->name);
     for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
@@ -139,15 +141,17 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
                 i == 2 ? "monitoring-ca" : "ca");
     }
     fputs("  loopback_listen: 127.0.0.1:" PAGE_PORT " # the status page, for ssh -L\n"
-          "login:\n  required: true\n  password_length: " PASSWORD_LENGTH
-          "\n  password_classes: " PASSWORD_CLASSES "\n",
+          "auth:\n  required: true\n  password_min_length: " PASSWORD_LENGTH
+          "\n  password_min_classes: " PASSWORD_CLASSES "\n",
           out);
     record_policy_print(&plan->policy, out);
     if (plan->history_ms > 0) {
-        fprintf(out, "storage:\n  keep_history_ms: %" PRIu64 "\n", plan->history_ms);
+        char duration[SR_DURATION_CHARS];
+        fprintf(out, "storage:\n  history_retention: %s\n",
+                sr_duration_text(plan->history_ms, duration));
     }
     if (plan->backup != NULL) {
-        fputs("offsite:\n  recovery_keys: [" ETC "recovery.pub]\n  targets:\n    - name: backup\n",
+        fputs("backup:\n  recovery_keys: [" ETC "recovery.pub]\n  targets:\n    - name: backup\n",
               out);
         print_field(out, "url", plan->backup);
         print_field(out, "region", plan->region);

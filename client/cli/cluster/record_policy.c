@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 
+#include "base/duration.h"
 #include "client/cli/commands.h"
 #include "client/cli/output.h"
 #include "proto/subject.h"
@@ -54,11 +55,12 @@ static void print_list(const struct policy_list *list, FILE *out)
 
 void record_policy_print(const struct record_policy *policy, FILE *out)
 {
-    fprintf(out, "audit:\n  enabled: %s\n  reads: ", policy->audit ? "true" : "false");
+    fprintf(out, "audit:\n  enabled: %s\n  read_prefixes: ", policy->audit ? "true" : "false");
     print_list(&policy->reads, out);
     fputs(" # prefixes of the keys whose reads are recorded\n", out);
     if (policy->audit_retention_ms > 0) {
-        fprintf(out, "  retention_ms: %" PRIu64 "\n", policy->audit_retention_ms);
+        char text[SR_DURATION_CHARS];
+        fprintf(out, "  retention: %s\n", sr_duration_text(policy->audit_retention_ms, text));
     }
     if (policy->subjects.count > 0) {
         fputs("erasure:\n  subjects: ", out);

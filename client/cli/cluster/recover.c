@@ -49,7 +49,8 @@ static void print_help(void)
          "                           exist, and needs room for a copy of each survivor beside it\n"
          "  --survivor DIR=KEK_FILE  the data directory of a member of the old cluster, and its\n"
          "                           master key. Name all that are left. DIR=command:TEXT\n"
-         "                           takes the key from a command, as kek_command does\n"
+         "                           takes the key from a command, as "
+         "encryption.master_key.command does\n"
          "  --report                 only print what they have\n"
          "  --i-know-they-are-gone   go on although a member of the old cluster seems to be\n"
          "                           alive. If one is, there will be two clusters with different\n"
@@ -190,7 +191,7 @@ static int make_cluster(struct recover *recover)
 static int recover_cluster(struct recover *recover)
 {
     const struct sr_config *config = recover->config;
-    int status = sr_destination_resolve(config->data_dir, config->kek_file, "recovering",
+    int status = sr_destination_resolve(config->data_dir, config->master_key_file, "recovering",
                                         &recover->destination, &recover->err);
     if (status != SR_OK) {
         return status;

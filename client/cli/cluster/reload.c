@@ -14,7 +14,8 @@ static void print_help(void)
           "again while it serves, as at SIGHUP. A node whose files do not pass the check changes\n"
           "nothing. Prints what has changed, and which settings wait for a restart.\n"
           "\n" BROADCAST_HELP "\n"
-          "The default timeout is 40, since a node may take 30 s to test a new kek_command.\n",
+          "The default timeout is 40, since a node may take 30 s to test a new "
+          "encryption.master_key.command.\n",
           stdout);
 }
 
@@ -62,7 +63,8 @@ int command_reload(int argc, char **argv)
                                   .response = &strongroom__v1__reload_response__descriptor};
     int code = broadcast_open(argc, argv, print_help, &broadcast, NULL);
     if (code == EXIT_DONE) {
-        sr_remote_allow_key_source(&remote, 1); /* a node tests a new kek_command */
+        sr_remote_allow_key_source(&remote,
+                                   1); /* a node tests a new encryption.master_key.command */
         code = broadcast_call(&broadcast);
     }
     size_t failed = 0;

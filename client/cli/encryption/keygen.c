@@ -41,7 +41,7 @@ static void print_help(void)
           "its master key a node's data cannot be read.\n"
           "\n"
           "  --recovery   make a recovery key instead: the public half goes to FILE (default:\n"
-          "               recovery.pub), for offsite.recovery_keys of every node. The private\n"
+          "               recovery.pub), for backup.recovery_keys of every node. The private\n"
           "               half is printed to standard output, once, and stored nowhere. Whoever\n"
           "               has it can read every archive that is sealed for it, without any node.\n"
           "               When the cluster is lost, nobody can read them without it.\n" OUTPUT_HELP,
@@ -190,7 +190,7 @@ static int write_recovery(const char *path)
         return EXIT_FAILED;
     }
     fprintf(stderr,
-            "%s: the public half, for offsite.recovery_keys of every node.\n"
+            "%s: the public half, for backup.recovery_keys of every node.\n"
             "The line above is the private half. It is not stored anywhere and not shown again.\n"
             "Keep it where it survives the loss of all nodes, and where few people can get it.\n",
             path);

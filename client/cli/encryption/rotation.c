@@ -16,7 +16,7 @@
 
 #define SERVICE   "/strongroom.v1.Encryption/"
 #define PAUSE_MS  500
-#define START_S   (10 + SR_SHELL_TIMEOUT_S) /* a restart runs the kek_command */
+#define START_S   (10 + SR_SHELL_TIMEOUT_S) /* a restart runs the encryption.master_key.command */
 #define SECOND_NS UINT64_C(1000000000)
 
 typedef Strongroom__V1__KeyListResponse Keys;
@@ -29,7 +29,7 @@ static void print_help(void)
           "       strongroom key wait [MEMBER]... [--for SECONDS] [OPTION]...\n"
           "\n"
           "Changes the keys that seal disks and backups, while the cluster serves. Without a\n"
-          "MEMBER it is about all. Recovery keys change with offsite.recovery_keys. The steps\n"
+          "MEMBER it is about all. Recovery keys change with backup.recovery_keys. The steps\n"
           "are in docs/operations/keys.md.\n"
           "\n"
           "    strongroom key rotate data && strongroom key wait\n"
@@ -43,7 +43,8 @@ static void print_help(void)
           "  wait    return when the old data keys are destroyed, and tell how far that is\n"
           "\n"
           "  --for SECONDS        give up after so long (default: never)\n" REMOTE_HELP "\n"
-          "The default timeout is 70 for rewrap and 40 for rotate data: a kek_command may take 30 "
+          "The default timeout is 70 for rewrap and 40 for rotate data: a "
+          "encryption.master_key.command may take 30 "
           "s.\n",
           stdout);
 }
@@ -246,7 +247,7 @@ static int rotate_keys(struct command_context *ctx)
     if (strcmp(request.kind, "archive") != 0) {
         return output_failure(ctx->command, EXIT_USAGE,
                               "a master key changes with `strongroom key rewrap`, recovery keys "
-                              "with offsite.recovery_keys",
+                              "with backup.recovery_keys",
                               "say data or archive");
     }
     if (ctx->arg_count > 0) {

@@ -53,7 +53,7 @@ static void print_help(void)
         "       strongroom erase SUBJECT --confirm --reason TEXT [OPTION]...\n"
         "       strongroom erase --status [OPTION]...\n"
         "\n"
-        "Hides the records of a subject, such as person/4711/. After erasure.grace_period_ms\n"
+        "Hides the records of a subject, such as person/4711/. After erasure.grace_period\n"
         "(default: 7 days), or when a second administrator confirms, they are deleted and the key\n"
         "of their values is destroyed. That cannot be undone, and it reaches all backups.\n"
         "Backups keep the names of the records, and values that were written before\n"

@@ -34,8 +34,8 @@ static void print_help(void)
 static int restore_ownership(const struct sr_config *config, struct sr_err *err)
 {
     struct sr_destination destination;
-    int status =
-        sr_destination_resolve(config->data_dir, config->kek_file, "checking", &destination, err);
+    int status = sr_destination_resolve(config->data_dir, config->master_key_file, "checking",
+                                        &destination, err);
     return status == SR_OK && destination.owner != 0
                ? sr_destination_chown(&destination, destination.path, err)
                : status;
@@ -45,7 +45,7 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
 {
     static struct sr_recovery_source node; /* large */
     uint64_t bytes = 0;
-    sr_destination_become_owner(config->data_dir, config->kek_file);
+    sr_destination_become_owner(config->data_dir, config->master_key_file);
     int status = sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config),
                                                   &node, err);
     if (status == SR_OK) {

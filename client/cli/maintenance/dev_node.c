@@ -206,7 +206,7 @@ static int write_master_key(const struct dev_node *node, struct sr_err *err)
     if (getentropy(key, sizeof(key)) != 0) {
         return sr_err_errno(err, SR_CRYPTO, errno, "no random numbers");
     }
-    int status = sr_file_write(path_of(node, "kek", path), key, sizeof(key), err);
+    int status = sr_file_write(path_of(node, "master.key", path), key, sizeof(key), err);
     explicit_bzero(key, sizeof(key));
     return status;
 }
@@ -223,29 +223,29 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
     struct sr_buf dir = {0};
     sr_json_text(&(struct sr_json){.out = &dir}, NULL, node->dir);
     dir.data[dir.size - 1] = 0;
-    fprintf(
-        file,
-        "name: dev\n"
-        "data_dir: \"%1$s/data\"\n"
-        "kek_file: \"%1$s/kek\"\n"
-        "cluster:\n"
-        "  name: dev\n"
-        "  bootstrap_delay_ms: 0\n"
-        "  members:\n"
-        "    - name: dev\n"
-        "      zone: dev\n"
-        "      peer_address: '127.0.0.1:%3$d'\n"
-        "      client_urls: ['https://127.0.0.1:%2$d']\n"
-        "client: {listen: '127.0.0.1:%2$d', loops: 1, tls: " TLS "}\n"
-        "peer: {listen: '127.0.0.1:%3$d', election_timeout_ms: 300, tls: " TLS "}\n"
-        "admin: {listen: '127.0.0.1:%4$d'}\n"
-        "storage: {disk_reserve_bytes: 1048576, log_segment_bytes: 4194304, log_keep_bytes: 0}\n"
-        "log: {level: error}\n",
-        (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
-        node->ports[DEV_ADMIN]);
+    fprintf(file,
+            "name: dev\n"
+            "data_dir: \"%1$s/data\"\n"
+            "encryption: {master_key: {file: \"%1$s/master.key\"}}\n"
+            "cluster:\n"
+            "  name: dev\n"
+            "  bootstrap_delay: 0\n"
+            "  members:\n"
+            "    - name: dev\n"
+            "      zone: dev\n"
+            "      peer_address: '127.0.0.1:%3$d'\n"
+            "      client_urls: ['https://127.0.0.1:%2$d']\n"
+            "client: {listen: '127.0.0.1:%2$d', threads: 1, tls: " TLS "}\n"
+            "peer: {listen: '127.0.0.1:%3$d', tls: " TLS "}\n"
+            "admin: {listen: '127.0.0.1:%4$d'}\n"
+            "storage: {disk_reserve_bytes: 1048576}\n"
+            "raft: {election_timeout: 300ms, log_segment_bytes: 4194304, log_retention_bytes: 0}\n"
+            "log: {level: error}\n",
+            (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
+            node->ports[DEV_ADMIN]);
     sr_buf_close(&dir);
     record_policy_print(&node->settings->policy, file);
-    fputs(node->settings->authenticates ? "login: {required: true}\n" : "", file);
+    fputs(node->settings->authenticates ? "auth: {required: true}\n" : "", file);
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
 

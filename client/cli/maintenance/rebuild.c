@@ -252,7 +252,7 @@ static int rebuild_node(struct rebuild *rebuild)
     if (status != SR_OK) {
         return status;
     }
-    status = sr_destination_resolve(config->data_dir, config->kek_file, "rebuilding",
+    status = sr_destination_resolve(config->data_dir, config->master_key_file, "rebuilding",
                                     &rebuild->destination, &rebuild->err);
     if (status != SR_OK) {
         return status;

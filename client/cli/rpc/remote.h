@@ -82,7 +82,7 @@ int sr_remote_open(struct sr_remote *remote, const char *command);
 /* Open @remote with the settings of @other, which is open, and without endpoints. */
 void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other);
 /* Extends the default timeout of @remote, which is open, for a call in which the node may run its
- * kek_command @count times. A timeout that the user gave stays as it is. */
+ * encryption.master_key.command @count times. A timeout that the user gave stays as it is. */
 void sr_remote_allow_key_source(struct sr_remote *remote, unsigned count);
 void sr_remote_close(struct sr_remote *remote);
 /* The settings as the library takes them, for a client without a thread. It points into @remote. */

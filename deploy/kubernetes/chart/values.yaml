@@ -35,7 +35,7 @@ extraVolumeMounts: []
 # The files of the member's Secret are in /etc/strongroom.
 config:
   audit: {enabled: true}
-  login: {required: true, password_length: 12, password_classes: 3}
+  auth: {required: true, password_min_length: 12, password_min_classes: 3}
   cluster:
     administrators: [root]
   client: {listen: "0.0.0.0:2379"}

@@ -41,13 +41,13 @@ static const char *const common_passwords[] = {
 Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config)
 {
     Strongroom__LoginPolicy rules = STRONGROOM__LOGIN_POLICY__INIT;
-    rules.required = config->login.required;
-    rules.password_min_length = config->login.password_length;
-    rules.password_min_classes = config->login.password_classes;
-    rules.max_login_attempts = config->login.attempts_max;
-    rules.lockout_duration_ms = config->login.lockout_ms;
-    rules.token_idle_timeout_ms = config->login.token_idle_ms;
-    rules.token_max_age_ms = config->login.token_age_ms;
+    rules.required = config->auth.required;
+    rules.password_min_length = config->auth.password_min_length;
+    rules.password_min_classes = config->auth.password_min_classes;
+    rules.max_login_attempts = config->auth.max_login_attempts;
+    rules.lockout_duration_ms = config->auth.lockout_duration_ms;
+    rules.token_idle_timeout_ms = config->auth.token_idle_timeout_ms;
+    rules.token_max_age_ms = config->auth.token_max_age_ms;
     return rules;
 }
 

@@ -35,7 +35,7 @@ bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
     return true;
 }
 
-/* Whether the leader should replicate its rules. With login.required they open the cluster to
+/* Whether the leader should replicate its rules. With auth.required they open the cluster to
  * clients, so they wait for the audit log if that is configured. */
 static bool should_propose_rules(struct sr_api *api)
 {

@@ -157,7 +157,7 @@ void api_erasure_status(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     Strongroom__BackupCatalog *catalog = NULL;
     sr_check(sr_store_catalog(store, &catalog, NULL) == SR_OK);
     struct sr_readable_backups *readable =
-        sr_readable_backups(config_of(api)->offsite, catalog, response.state->legacy,
+        sr_readable_backups(config_of(api)->backup, catalog, response.state->legacy,
                             sr_checked_clock(sr_clock_wall_ms()).earliest_ms);
     response.readable_backups = readable->list;
     response.n_readable_backups = readable->count;

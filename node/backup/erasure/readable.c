@@ -37,13 +37,13 @@ static uint64_t period_start(enum period period, uint64_t time_ms, unsigned coun
 /* The longest time between two full backups. */
 static uint64_t interval_ms(const struct sr_config_backup *config)
 {
-    return config->every_ms > 0 ? config->every_ms : DAY_MS;
+    return config->full_interval_ms > 0 ? config->full_interval_ms : DAY_MS;
 }
 
 /* Until when a restore to a point in time can need what was written at @time_ms. */
 static uint64_t window_end(const struct sr_config_backup *config, uint64_t time_ms)
 {
-    return time_ms + config->retention.changes_days * DAY_MS + 2 * interval_ms(config);
+    return time_ms + config->retention.incremental_days * DAY_MS + 2 * interval_ms(config);
 }
 
 static const struct sr_config_target *find_target(const struct sr_config_backup *config,
@@ -103,9 +103,9 @@ static void add_incremental(struct sr_readable_backups *readable,
 {
     const struct sr_config_target *target = find_target(config, chain->target);
     Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
-    uint64_t locked_ms = target == NULL || target->lock_days == 0
+    uint64_t locked_ms = target == NULL || target->object_lock_days == 0
                              ? 0
-                             : erasure->time_ms + (target->lock_days + 1) * DAY_MS;
+                             : erasure->time_ms + (target->object_lock_days + 1) * DAY_MS;
     backup.target = chain->target;
     backup.revision = erasure->revision;
     backup.expires_ms = target == NULL ? 0 : later(locked_ms, window_end(config, erasure->time_ms));

@@ -87,7 +87,7 @@ static bool has_interval_elapsed(const struct restore_test_job *job,
             last_ms = entry->tested_ms;
         }
     }
-    return last_ms + options->config->drill_every_ms <= now_ms;
+    return last_ms + options->config->restore_test_min_interval_ms <= now_ms;
 }
 
 static bool is_due(const struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
@@ -96,7 +96,7 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__BackupC
     const struct sr_restore_tests *tests = job->tests;
     bool is_eligible = is_ours(job, newest) ||
                        now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
-    return tests->options.config->drill && newest->tested_ms == 0 &&
+    return tests->options.config->restore_test_enabled && newest->tested_ms == 0 &&
            sr_backup_can_decrypt(catalog, newest) && is_eligible &&
            now_ns(tests) >= job->not_before_ns && has_interval_elapsed(job, catalog);
 }

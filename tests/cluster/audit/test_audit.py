@@ -21,7 +21,7 @@ from harness.search import in_directory
 
 @pytest.fixture(scope="module")
 def audited(tmp_path_factory):
-    cluster = Cluster(tmp_path_factory.mktemp("audited"), 1, client={"loops": 1})
+    cluster = Cluster(tmp_path_factory.mktemp("audited"), 1, client={"threads": 1})
     configure(cluster.nodes)
     try:
         cluster.start()
@@ -185,7 +185,7 @@ def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
     assert node.stop() == 0
     audited.storage = {"disk_reserve_bytes": 1 << 40}
     node.administrators = ["app"]
-    configure([node], retention_ms=1000)
+    configure([node], retention="1s")
     audited.start()
     wait_for(lambda: "NOSPACE" in audited.etcdctl("alarm", "list").stdout, "the alarm")
     with pytest.raises(grpc.RpcError, match="space exceeded"):
@@ -218,10 +218,10 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
     with first.channel() as channel:
         unrecorded = call(channel, "Watch/Watch", watching(b"a/1"))
         next(unrecorded)
-        restart(second, enabled=True, reads=["a/"])
+        restart(second, enabled=True, read_prefixes=["a/"])
         with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
             next(unrecorded)
-    restart(third, enabled=True, reads=["b/"], retention_ms=2000)
+    restart(third, enabled=True, read_prefixes=["b/"], retention="2s")
     wait_for(lambda: status(cluster)["policy"]["reads"] == ["a/", "b/"], "both prefixes")
     restart(second)
     assert status(cluster)["policy"] == {"enabled": True, "reads": ["a/", "b/"], "retention_ms": 2192 * 86400000}

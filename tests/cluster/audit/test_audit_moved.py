@@ -22,8 +22,8 @@ def there(tmp_path):
     site = Shipped(tmp_path)
     site.second = tmp_path / "second"
     site.second.mkdir()
-    site.nodes[0].offsite["targets"].append({"name": "second", "url": f"file://{site.second}"})
-    site.nodes[0].offsite["claim_timeout_ms"] = 2000
+    site.nodes[0].backup["targets"].append({"name": "second", "url": f"file://{site.second}"})
+    site.nodes[0].backup["claim_timeout"] = "2s"
     site.source = ("--from", site.url, "--recovery-key", site.key)
     configure(site.nodes, budget_bytes=BUDGET)
     try:
@@ -138,7 +138,7 @@ def test_a_move_waits_for_every_target_and_segments_expire(there):
     assert_complete(there)
 
     cluster.nodes.append(leader)  # the files must still name all founders
-    configure(cluster.nodes, budget_bytes=1 << 30, retention_ms=1000)
+    configure(cluster.nodes, budget_bytes=1 << 30, retention="1s")
     cluster.forget(leader)
     cluster.strongroom("reload", "--only")
     cluster.strongroom("audit", "adopt")

@@ -99,7 +99,7 @@ def test_through_a_lost_majority_and_new_members(there):
             read(rpc_pb2.RangeRequest(key=b"person/1", serializable=True), timeout=1)
     survivor.kill()
     left = Left(survivor)
-    survivor.offsite = None
+    survivor.backup = None
     move(survivor, "recovered")
     recovered = recover(cluster, survivor, [left], "--i-know-they-are-gone")
     assert recovered.returncode == 0, recovered.stderr

@@ -66,7 +66,7 @@ def test_disks_and_backups_need_the_keys_that_it_names(there, page):
     rows = {(row["member"], row["key"]): row for row in page["Keys that open them"]}
     assert len(rows) == 6
     for node in there.nodes:
-        assert rows[node.name, "master"]["source"] == "kek_file" and search.data_keys(node)
+        assert rows[node.name, "master"]["source"] == "encryption.master_key.file" and search.data_keys(node)
         assert rows[node.name, "recovery"]["source"] == str(there.path / "recovery.pub")
         page.says("encryption", "attention", f"master key of {node.name} is on its machine")
     assert len({row["fingerprint"] for row in rows.values()}) == 4
@@ -194,7 +194,7 @@ def test_people_get_the_same_and_no_markup_of_a_client(there, page):
 
 def start_with_another_log(node):
     """At the address of this member, a node that has a history of its own."""
-    node.data_dir, node.peer_port, node.offsite, node.subjects = node.dir / "other", free_port(), None, None
+    node.data_dir, node.peer_port, node.backup, node.subjects = node.dir / "other", free_port(), None, None
     usual = node.cluster_config()
     node.cluster_config = lambda: {**usual, "members": [one for one in usual["members"] if one["name"] == node.name]}
     node.write_config()

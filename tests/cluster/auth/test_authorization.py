@@ -59,7 +59,7 @@ def post(cluster, path, body, headers=(), **certificate):
 @pytest.fixture
 def guarded(tmp_path_factory):
     """One node, whose clock can be set, and a client of each kind."""
-    cluster = Cluster(tmp_path_factory.mktemp("matrix"), 1, login={"attempts_max": 3, "lockout_ms": DAY_S * 1000})
+    cluster = Cluster(tmp_path_factory.mktemp("matrix"), 1, auth={"max_login_attempts": 3, "lockout_duration": "1d"})
     node = cluster.nodes[0]
     give_clocks(cluster)
     try:

@@ -19,9 +19,9 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.cluster import PATIENCE_S, Cluster, Pki, wait_for
 from harness.settings import configure, reload
 
-SETTINGS = {"client.tls.client_certificates": "optional", "login.required": True, "audit.enabled": True,
-            "cluster.administrators": ["root"], "client.connections_max": 20, "memory_limit_bytes": 256 << 20,
-            "audit.reads": ["care/"]}
+SETTINGS = {"client.tls.client_certificates": "optional", "auth.required": True, "audit.enabled": True,
+            "cluster.administrators": ["root"], "client.max_connections": 20, "memory_limit_bytes": 256 << 20,
+            "audit.read_prefixes": ["care/"]}
 DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6, 4
 TABLE = pathlib.Path(__file__).resolve().parents[3] / "node/api/core/methods.c"
 METHODS = re.findall(r'\{"(/[^"]+)"', TABLE.read_text())
@@ -215,8 +215,8 @@ def test_a_reload_requires_certificates_again(node):
 
 
 @pytest.mark.parametrize("settings, reason", [
-    ({"client.tls.client_certificates": "optional"}, "only with login.required"),
-    ({"peer.tls.client_certificates": "optional", "login.required": True}, "on the client port only")])
+    ({"client.tls.client_certificates": "optional"}, "only with auth.required"),
+    ({"peer.tls.client_certificates": "optional", "auth.required": True}, "on the client port only")])
 def test_unsafe_settings_are_rejected(one_node, settings, reason):
     configure(one_node.nodes[0], settings)
     one_node.nodes[0].start()

@@ -121,8 +121,8 @@ def guarded(tmp_path_factory):
 @pytest.mark.parametrize("prefix", ["person/", "ward/"], ids=["configured", "added by a reload"])
 def test_every_way_is_authorized_and_audited(guarded, prefix):
     node, = guarded.nodes
-    if prefix not in node.audit["reads"]:
-        configure([node], reads=[*node.audit["reads"], prefix])
+    if prefix not in node.audit["read_prefixes"]:
+        configure([node], read_prefixes=[*node.audit["read_prefixes"], prefix])
         guarded.strongroom("reload")
     spans = {}
     with node.channel() as app, guarded.channel(node.client_port, "ops") as ops:

@@ -96,12 +96,12 @@ def test_a_revoked_member_has_no_link_in_either_direction(cluster):
 def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
     cluster, follower = lagging
     others = [node for node in cluster.nodes if node is not follower]
-    slow = {"image.bytes_per_second": 1 << 20}
+    slow = {"raft.snapshot_bytes_per_second": 1 << 20}
     for node in others:
         reload(node, slow)
     follower.start()
     wait_for(lambda: list(follower.data_dir.glob("incoming/**/data.mdb")), "the transfer")
-    reload(follower, {"cluster.sealers": ["app"], "client.loops": 1})
+    reload(follower, {"cluster.sealers": ["app"], "client.threads": 1})
     cluster.pki.make("revoke", cluster.pki.path(f"{follower.name}.crt"))
     for node in others:
         reload(node, {**slow, "peer.tls.crl": cluster.pki.path("ca.crl")})
@@ -110,7 +110,7 @@ def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
         reload(node, {})
     wait_for(lambda: cluster.can_read(follower), "the snapshot")
     [result] = told(cluster, "reload", "--only", nodes=[follower])  # it has started anew meanwhile
-    assert (result["changed"], result["needs_restart"]) == ([], ["client.loops"])
+    assert (result["changed"], result["needs_restart"]) == ([], ["client.threads"])
 
 
 def test_clients_get_a_ca_of_their_own(one_node):

@@ -155,7 +155,7 @@ def test_a_token_works_everywhere_and_survives_a_restart(guarded):
 
 
 def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
-    with contextlib.closing(Cluster(tmp_path, 1, login={"token_age_ms": 2000})) as cluster:
+    with contextlib.closing(Cluster(tmp_path, 1, auth={"token_max_age": "2s"})) as cluster:
         cluster.start()
         setup_users(cluster)
         revision = cluster.etcdctl_json(*WRITER, "put", "care/a", "first")["header"]["revision"]

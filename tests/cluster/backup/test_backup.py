@@ -73,7 +73,7 @@ def test_a_day_and_the_shipper_killed_during_three(shipping):
 
 
 def test_missed_ones_are_made_up(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     cluster = there.cluster
     shift_clocks(there, 0)
     cluster.start()
@@ -90,7 +90,7 @@ def test_missed_ones_are_made_up(shipping):
 
 
 def test_changes_follow_and_are_told_of(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
@@ -125,7 +125,7 @@ def test_changes_follow_and_are_told_of(shipping):
 
 
 def test_now(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
@@ -141,7 +141,7 @@ def test_now(shipping):
 
 
 def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     cluster = there.cluster
     away = there.target.with_name("away")
     cluster.start()
@@ -159,8 +159,8 @@ def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
 
 def test_what_need_not_be_kept_goes(shipping):
     """Without restore tests: where they lag, the last snapshot that they restored stays, too."""
-    there = shipping(every_ms=DAY_MS, drill=False,
-                     retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "changes_days": 0})
+    there = shipping(full_interval="1d", restore_test={"enabled": False},
+                     retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0})
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
@@ -177,7 +177,7 @@ def test_what_need_not_be_kept_goes(shipping):
 
 
 def test_a_target_that_is_no_more_is_forgotten(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     cluster = there.cluster
 
     def forget(target):
@@ -211,8 +211,8 @@ def pictures(there):
 def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     """All nodes are lost, and provisioning makes them again from the same configuration. The new
     cluster has another ID. Backups signed by another key are also planted under that ID."""
-    there = shipping(every_ms=DAY_MS, retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0,
-                                                 "changes_days": 0})
+    there = shipping(full_interval="1d", retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0,
+                                                 "incremental_days": 0})
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
@@ -243,7 +243,7 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
 
 
 def test_what_was_deleted_is_told_and_shipped_again(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     there.cluster.start()
     there.wait_snapshots(1)
     for path in there.target.rglob("*.sr?"):
@@ -255,7 +255,7 @@ def test_what_was_deleted_is_told_and_shipped_again(shipping):
 
 
 def test_deleted_changes_are_told(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     there.cluster.start()
     there.wait_snapshots(1)
     there.cluster.put("key", "value")
@@ -266,8 +266,8 @@ def test_deleted_changes_are_told(shipping):
 
 
 def test_a_target_in_another_region_is_refused(shipping):
-    there = shipping(every_ms=DAY_MS, regions_allowed=["here"])
+    there = shipping(full_interval="1d", allowed_regions=["here"])
     refused = there.cluster.nodes[0].run_once()
     assert refused.returncode == 2
-    assert 'offsite.targets[0].region: "elsewhere" is none of offsite.regions_allowed' \
+    assert 'backup.targets[0].region: "elsewhere" is not in backup.allowed_regions' \
         in refused.stderr

@@ -7,7 +7,7 @@ def test_a_follower_ships_alone(cluster, tmp_path):
     (tmp_path / "target").mkdir()
     node = cluster.followers()[-1]
     assert node.stop() == 0
-    node.offsite = {"recovery_keys": [tmp_path / "recovery.pub"],
+    node.backup = {"recovery_keys": [tmp_path / "recovery.pub"],
                     "targets": [{"name": "far", "url": f"file://{tmp_path}/target"}]}
     node.write_config()
     node.start()

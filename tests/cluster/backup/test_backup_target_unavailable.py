@@ -14,7 +14,7 @@ __all__ = ["faults", "shipping"]  # fixtures
 
 
 def test_nodes_start_while_the_file_server_is_late(shipping):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     cluster = there.cluster
     there.target.rmdir()
     cluster.start()
@@ -28,7 +28,7 @@ def test_nodes_start_while_the_file_server_is_late(shipping):
 @pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
                     reason="a sanitizer's own calls come first")
 def test_a_node_stops_although_a_mount_hangs(shipping, faults):
-    there = shipping(every_ms=DAY_MS)
+    there = shipping(full_interval="1d")
     cluster = there.cluster
     for node in cluster.nodes:
         node.environment = {**os.environ, "LD_PRELOAD": str(faults),

@@ -84,7 +84,7 @@ def test_a_restore_by_root_is_for_the_services_own_user(shipped, mounts, path):
     before = everything(cluster.nodes[0])
     shipped.end()
     node = cluster.nodes[0]
-    os.chown(node.kek_path, SERVICE, SERVICE)
+    os.chown(node.master_key_path, SERVICE, SERVICE)
 
     # There is a directory, made with the service.
     service_dir(node.data_dir)
@@ -139,7 +139,7 @@ def test_rebuild_fills_the_disk_that_a_link_leads_to(shipped, mounts, path):
     write(cluster, 0, 20)
     node = next(node for node in cluster.nodes if node is not cluster.wait_leader())
     node.kill()
-    os.chown(node.kek_path, SERVICE, SERVICE)
+    os.chown(node.master_key_path, SERVICE, SERVICE)
     disk = service_dir(path / "disk")
     mounted = path / "mounted"
     mounted.mkdir()

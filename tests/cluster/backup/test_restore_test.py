@@ -62,7 +62,7 @@ def drilling(tmp_path):
     made = []
 
     def make(**section):
-        made.append(Drilling(tmp_path, every_ms=DAY_MS, **section))
+        made.append(Drilling(tmp_path, full_interval="1d", **section))
         return made[-1]
 
     yield make
@@ -116,12 +116,12 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
 
 
 def test_a_flipped_bit_is_found_and_published(drilling):
-    there = drilling(drill=False)
+    there = drilling(restore_test={"enabled": False})
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
     there.flip()
-    there.section["drill"] = True  # so that it was harmed before anybody looked
+    there.section["restore_test"] = {"enabled": True}  # so that it was harmed before anybody looked
     there.configure()
     for node in cluster.nodes:
         node.stop()
@@ -146,7 +146,7 @@ def test_a_flipped_bit_is_found_and_published(drilling):
 
 
 def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling):
-    there = drilling(drill=False, claim_timeout_ms=1000)
+    there = drilling(restore_test={"enabled": False}, claim_timeout="1s")
     cluster = there.cluster
     del cluster.nodes[1:]
     there.configure()
@@ -177,7 +177,7 @@ def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling)
 
 
 def test_a_machine_with_nothing_but_the_recovery_key(drilling):
-    there = drilling(drill=False, claim_timeout_ms=1000)
+    there = drilling(restore_test={"enabled": False}, claim_timeout="1s")
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
@@ -205,7 +205,7 @@ def test_a_machine_with_nothing_but_the_recovery_key(drilling):
 
 
 def test_what_cannot_be_looked_at_is_no_result(drilling):
-    there = drilling(drill=False)
+    there = drilling(restore_test={"enabled": False})
     there.cluster.start()
     there.wait_snapshots(1)
     stranger = there.drill("--signed-by", "SHA256:" + "0" * 64, code=1)

@@ -60,7 +60,7 @@ def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster)
     cluster.wait_caught_up()
     lone.kill()
     # It starts again, but no peer link works in either direction.
-    lone.places = [{"name": other.name, "peer_address": f"127.0.0.1:{free_port()}"} for other in others]
+    lone.address_overrides = [{"name": other.name, "peer_address": f"127.0.0.1:{free_port()}"} for other in others]
     config = lone.config()
     config["peer"]["listen"] = f"127.0.0.1:{free_port()}"
     lone.config_path.write_text(to_yaml(config) + "\n")
@@ -197,7 +197,7 @@ def test_an_address_that_leads_to_another_cluster_is_not_used(single, relay, cli
 @pytest.fixture(scope="module")
 def guarded(tmp_path_factory):
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("guarded"), 1,
-                                    login={"token_age_ms": 2000, "attempts_max": 4})) as cluster:
+                                    auth={"token_max_age": "2s", "max_login_attempts": 4})) as cluster:
         cluster.start()
         setup_users(cluster)
         yield cluster

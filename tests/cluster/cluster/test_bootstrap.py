@@ -68,12 +68,12 @@ def test_a_member_that_crashed_during_the_bootstrap_completes_it(new):
     late.start()
     wait_unready(late, "missing")
     before = shutil.copytree(late.data_dir, late.dir / "before")
-    late.kek_path.rename(late.dir / "away")  # it takes part, but then cannot start
+    late.master_key_path.rename(late.dir / "away")  # it takes part, but then cannot start
     for node in others:
         node.start()
     assert late.wait_exit() == 1
     # The others may have missed its second response. A restart repeats the bootstrap for them.
-    (late.dir / "away").rename(late.kek_path)
+    (late.dir / "away").rename(late.master_key_path)
     late.start()
     new.wait_ready()
     new.put("k", "v")

@@ -19,7 +19,7 @@ def checked(tmp_path):
     for node in cluster.nodes:
         config = node.config
         node.config = lambda config=config: {
-            **config(), "cluster": {**config()["cluster"], "replica_check_ms": 1000}}
+            **config(), "cluster": {**config()["cluster"], "consistency_check_interval": "1s"}}
         node.write_config()
     try:
         cluster.start()

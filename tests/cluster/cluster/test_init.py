@@ -48,7 +48,7 @@ def test_init_prints_what_is_still_off():
                "--subjects=staff/*/", '--audit-reads=a": #', "--history-days=30", "--audit-days=2")
     assert json.loads(made.stdout)["off"] == []
     text = pathlib.Path("all/a/strongroom.yaml").read_text()
-    for part in ('["person/*/", "staff/*/"]', r'["a\": #"]', "keep_history_ms: 2592000000", "retention_ms: 172800000"):
+    for part in ('["person/*/", "staff/*/"]', r'["a\": #"]', "history_retention: 30d", "retention: 2d"):
         assert part in text
 
 
@@ -122,13 +122,12 @@ def test_check_tells_all_findings(one_node):
     node = one_node.nodes[0]
     one_node.start()
     assert node.run_once("--check").returncode == 0
-    config = node.config()
-    os.chmod(config["kek_file"], 0o600)
-    with open(config["kek_file"], "w") as key:
+    os.chmod(node.master_key_path, 0o600)
+    with open(node.master_key_path, "w") as key:
         key.write("ab" * 32)
     node.config_path.write_text(node.config_path.read_text().replace("ca.crt", "no.crt"))
     result = node.run_once("--check")
-    assert result.returncode == 2 and "kek_file" in result.stderr and "no.crt" in result.stderr
+    assert result.returncode == 2 and "encryption.master_key.file" in result.stderr and "no.crt" in result.stderr
 
 
 @pytest.mark.parametrize("shift", ["-9d", "+900d"])
@@ -168,7 +167,7 @@ def test_check_of_a_stopped_node(one_node):
 
 def test_check_of_offsite_files(one_node):
     node = one_node.nodes[0]
-    node.offsite = {"recovery_keys": ["/no/key"], "targets": [
+    node.backup = {"recovery_keys": ["/no/key"], "targets": [
         {"name": "t", "url": "s3://bucket", "credentials_file": "/no/login", "ca_file": "/no/ca"}]}
     node.write_config()
     found = findings(node)

@@ -290,14 +290,14 @@ def test_another_clusters_data_is_refused(settled, tmp_path):
         assert node.stop() == 0
         node.data_dir.rename(tmp_path / "mine")
         other.nodes[0].data_dir.rename(node.data_dir)
-        kek = node.kek_path.read_bytes()
-        node.kek_path.chmod(0o600)
-        node.kek_path.write_bytes(other.nodes[0].kek_path.read_bytes())
+        kek = node.master_key_path.read_bytes()
+        node.master_key_path.chmod(0o600)
+        node.master_key_path.write_bytes(other.nodes[0].master_key_path.read_bytes())
         result = node.run_once()
         assert result.returncode == 1 and "cluster" in result.stderr, result.stderr
         node.data_dir.rename(tmp_path / "theirs")
         (tmp_path / "mine").rename(node.data_dir)
-        node.kek_path.write_bytes(kek)
+        node.master_key_path.write_bytes(kek)
         node.start()
         cluster.wait_ready()
     finally:

@@ -12,7 +12,7 @@ from harness.workload import Workload
 @pytest.fixture
 def old(tmp_path):
     """Three nodes of the version before."""
-    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "unindexed_entries": 64})
+    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64})
     try:
         cluster.start()
         yield cluster

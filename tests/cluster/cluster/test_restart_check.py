@@ -16,7 +16,7 @@ from harness.cluster import Cluster, wait_for
 @pytest.fixture(scope="module")
 def saved(tmp_path_factory):
     """A stopped node with several log segments and subject keys, and a copy of its data directory."""
-    storage = {"log_segment_bytes": 65536, "scrub_interval_ms": 1000}
+    storage = {"log_segment_bytes": 65536, "scrub_interval": "1s"}
     with closing(Cluster(tmp_path_factory.mktemp("saved"), 1, storage=storage)) as cluster:
         node = cluster.nodes[0]
         node.subjects = ["person/*/"]
@@ -76,7 +76,7 @@ def test_a_node_spares_the_subject_keys_of_a_directory_that_replaced_its_own(nod
 
 def test_a_node_warns_while_other_files_would_fail_a_start(node):
     node.cluster.start()
-    for path in node.kek_path, node.config_path:
+    for path in node.master_key_path, node.config_path:
         away = path.rename(node.dir / "away")
         try:
             wait_for(lambda: metric(node, "restart_check_failed") == 1, "the finding")

@@ -51,7 +51,7 @@ def test_a_member_that_is_set_back_is_told_and_catches_up(cluster):
 
 def set_timeout(cluster, ms):
     """Takes effect at each node's next start."""
-    cluster.peer = {"rollback_timeout_ms": ms}
+    cluster.raft["rollback_timeout"] = f"{ms}ms"
     for node in cluster.nodes:
         node.write_config()
 

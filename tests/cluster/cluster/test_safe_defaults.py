@@ -24,7 +24,7 @@ def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
     entries = [json.loads(line) for line in cluster.root("audit", "search", "--json").stdout.splitlines()]
     assert {"auth.rules", "put", "range"} <= {entry["operation"] for entry in entries}
     assert "person/*/" in cluster.root("erase", "--status").stdout
-    assert "login.required" in cluster.root("auth", "disable").stderr
+    assert "auth.required" in cluster.root("auth", "disable").stderr
 
     def set_password(password):
         return cluster.root("user", "passwd", "root", NEW_PASSWORD=password)

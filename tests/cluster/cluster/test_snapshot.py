@@ -68,8 +68,8 @@ def test_a_follower_gets_an_image(lagging):
 
 def limit_rate(cluster, bytes_per_second):
     """Whoever sends an image from now on takes its time, so that there is time to die in."""
+    cluster.raft["snapshot_bytes_per_second"] = bytes_per_second
     for node in cluster.nodes:
-        node.image = {"bytes_per_second": bytes_per_second}
         node.write_config()
     for node in cluster.nodes:
         if node.is_running():

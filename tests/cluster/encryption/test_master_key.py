@@ -32,7 +32,7 @@ def run(*words):
 
 def start_with(cluster, **setting):
     node = cluster.nodes[0]
-    node.kek = setting
+    node.master_key = setting
     node.write_config()
     cluster.start()
     cluster.put("kept", "yes")
@@ -67,10 +67,10 @@ def test_the_runbook_with_a_crash_after_each_step(one_node):
 def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
     node = one_node.nodes[0]
     node.environment = {"CREDENTIALS_DIRECTORY": str(node.dir)}
-    start_with(one_node, kek_credential="kek")
+    start_with(one_node, credential="master.key")
     stays = one_node.strongroom("key", "rewrap", check=False)
     assert stays.returncode == 1 and "the master key stays" in stays.stderr and "restart" in stays.stderr
-    assert keys(one_node, "master")[0]["source"] == "kek_credential"
+    assert keys(one_node, "master")[0]["source"] == "encryption.master_key.credential"
     Page(one_node).says("encryption", "attention", "The master key of n1 is on its machine.")
     assert "systemd-run" in node.run_once("--check").stderr
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(node.dir))
@@ -78,11 +78,11 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
 
 
 def test_the_evidence_does_not_vouch_for_a_command(one_node):
-    start_with(one_node, kek_command=f"env TOKEN=hunter2 cat {one_node.nodes[0].kek_path}")
+    start_with(one_node, command=f"env TOKEN=hunter2 cat {one_node.nodes[0].master_key_path}")
     page = Page(one_node)
     page.says("encryption", "unknown", "The master key of n1 comes from a command. This page cannot see where")
     page.lacks("encryption", "is on its machine")
-    assert [row["source"] for row in page["Keys that open them"]] == ["kek_command"]
+    assert [row["source"] for row in page["Keys that open them"]] == ["encryption.master_key.command"]
     assert "hunter2" not in str(page.report)
     page = Page(one_node, "--key-service", "Vault in London")
     page.says("encryption", "ok", "The operator states, and this page has not checked, that it asks: Vault in London")
@@ -90,8 +90,8 @@ def test_the_evidence_does_not_vouch_for_a_command(one_node):
 
 def test_a_command_that_misbehaves_changes_nothing(one_node):
     script = one_node.dir / "source"
-    script.write_text(good := f"cat {one_node.nodes[0].kek_path}")
-    node = start_with(one_node, kek_command=f"sh {script}")
+    script.write_text(good := f"cat {one_node.nodes[0].master_key_path}")
+    node = start_with(one_node, command=f"sh {script}")
     keyring = (node.data_dir / "keyring").read_bytes()
     for text, reason in ((f"{good}; echo hunter2 >&2; exit 3", "exit code 3"), ("echo hunter2", "8 bytes"),
                          ("true", "0 bytes"), ("yes", "too much"), (f"{good};" * 5, "up to 4 lines"),
@@ -100,7 +100,7 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
         refused = one_node.strongroom("key", "rewrap", check=False)
         checked = node.run_once("--check")
         assert refused.returncode == 1 and reason in refused.stderr
-        assert checked.returncode == 2 and "kek_command" in checked.stderr
+        assert checked.returncode == 2 and "encryption.master_key.command" in checked.stderr
         assert "hunter2" not in refused.stderr + checked.stderr + node.log()
     wait_for(lambda: "could not start again" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
              "a new data key to be refused")
@@ -117,12 +117,12 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
 
 
 def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
-    one_node.nodes[0].keys = {"master_age_ms": 1}
+    one_node.nodes[0].encryption = {"master_key.max_age": "1ms"}
     node = start_with(one_node)
     wait_for(lambda: "overdue" in keys(one_node, "master")[0]["obstacle"], "the key to be overdue")
     obstacle = keys(one_node, "master")[0]["obstacle"]
     Page(one_node).says("keys", "attention", f"The change of the master key of n1 does not go on: {obstacle}")
-    write_keys(node.kek_path, new := os.urandom(32), search.master_key(node))
+    write_keys(node.master_key_path, new := os.urandom(32), search.master_key(node))
     wait_for(lambda: "a new master key wraps" in node.log(), "the new key")
     assert search.data_keys(node, new)
     assert [one_node.strongroom("key", "rewrap", check=False).returncode for _ in range(2)] == [0, 1]
@@ -130,10 +130,10 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
 
 def test_a_running_node_tests_its_command(one_node):
     script, running = one_node.dir / "source", one_node.dir / "running"
-    script.write_text(good := f"cat {one_node.nodes[0].kek_path}")
-    one_node.storage["scrub_interval_ms"] = 200
-    one_node.nodes[0].keys = {"master_check_ms": 1}
-    node = start_with(one_node, kek_command=f"sh {script}")
+    script.write_text(good := f"cat {one_node.nodes[0].master_key_path}")
+    one_node.storage["scrub_interval"] = "200ms"
+    one_node.nodes[0].encryption = {"master_key.check_interval": "1ms"}
+    node = start_with(one_node, command=f"sh {script}")
     for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "does not open"):
         script.write_text(text)
         wait_for(lambda: metric(node, "restart_check_failed") == 1, "the finding")
@@ -148,10 +148,10 @@ def test_a_running_node_tests_its_command(one_node):
 
 def test_a_finding_stays_until_the_command_runs_again(one_node):
     runs = one_node.dir / "runs"
-    one_node.storage["scrub_interval_ms"] = 100
+    one_node.storage["scrub_interval"] = "100ms"
     node = start_with(one_node)
     node.kill()
-    node.kek = {"kek_command": f"echo >>{runs}; test $(wc -l <{runs}) = 1 && cat {node.kek_path}"}  # works once
+    node.master_key = {"command": f"echo >>{runs}; test $(wc -l <{runs}) = 1 && cat {node.master_key_path}"}  # works once
     node.write_config()
     node.start()
     wait_for(lambda: "the next restart may fail" in node.log(), "the finding")
@@ -165,8 +165,8 @@ def test_a_finding_stays_until_the_command_runs_again(one_node):
 def test_a_rewrap_waits_for_a_slow_command(one_node):
     """Twice 5.5 s is more than the timeout of other calls."""
     slow = one_node.dir / "slow"
-    node = start_with(one_node, kek_command=f"test -e {slow} && sleep 5.5; cat {one_node.nodes[0].kek_path}")
-    write_keys(node.kek_path, os.urandom(32), search.master_key(node))
+    node = start_with(one_node, command=f"test -e {slow} && sleep 5.5; cat {one_node.nodes[0].master_key_path}")
+    write_keys(node.master_key_path, os.urandom(32), search.master_key(node))
     slow.touch()
     one_node.strongroom("key", "rewrap")
 
@@ -176,7 +176,7 @@ def test_a_rewrap_waits_for_a_slow_command(one_node):
 def serve_and_change(cluster, example, *words):
     wrapped = cluster.dir / "wrapped"
     wrapped.write_text(old := run(EXAMPLES / example, "new", *words))
-    node = start_with(cluster, kek_command=f"{EXAMPLES / example} open {wrapped}")
+    node = start_with(cluster, command=f"{EXAMPLES / example} open {wrapped}")
     wrapped.write_text((new := run(EXAMPLES / example, "new", *words)) + old)
     cluster.strongroom("key", "rewrap")
     wrapped.write_text(new)

@@ -28,7 +28,7 @@ SMALL = {"log_segment_bytes": 1 << 20}
 @pytest.fixture
 def three(tmp_path):
     with contextlib.closing(Cluster(tmp_path, 3, storage=SMALL, election_timeout_ms=1000)) as cluster:
-        audited.configure(cluster.nodes, reads=["load/"])
+        audited.configure(cluster.nodes, read_prefixes=["load/"])
         yield cluster
 
 
@@ -142,8 +142,8 @@ def test_planned_stops_wait_for_the_restart_lock(three):
 @soak
 def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
     node, _, other = three.nodes
-    node.keys = {"reseal_bytes_per_second": 400000}
-    three.client = {"drain_timeout_ms": 1000}
+    node.encryption = {"reencrypt_bytes_per_second": 400000}
+    three.client = {"drain_timeout": "1s"}
     start(three)
     records = fill(three, 40)
     other.kill()
@@ -160,11 +160,11 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     assert "cannot spare" in three.strongroom("key", "wait", node.name, "--for", "1", check=False).stderr
     three.strongroom("key", "rotate", "data", node.name)  # its copy is of no use now
 
-    hidden = node.kek_path.rename(node.dir / "hidden")
+    hidden = node.master_key_path.rename(node.dir / "hidden")
     other.start()
     wait_for(lambda: "key file" in former(node).get("obstacle", ""), "the source to be missed")
     assert former(node)["state"] == "waiting"  # it keeps its copy, and does not stop
-    hidden.rename(node.kek_path)
+    hidden.rename(node.master_key_path)
     wait_for(lambda: "resealed state is in place" in node.log(), "the exchange")
     node.kill()
     node.start()
@@ -178,7 +178,7 @@ def test_crashes_at_any_moment(three):
     start(three)
     records = fill(three, 50)
     for node in three.nodes:
-        node.keys = {"data_age_ms": 1}  # one change follows the other
+        node.encryption = {"data_key.max_age": "1ms"}  # one change follows the other
         reload(node, {})
     marks = ["a new data key", "draining", "resealed state", "storage open", "destroyed"]
     with Load(three.nodes, 4, 0, 0.005) as load:
@@ -191,7 +191,7 @@ def test_crashes_at_any_moment(three):
             node.start()
     three.close()
     for node in three.nodes:
-        node.keys = None
+        node.encryption = None
         node.write_config()
         node.start()
     wait_destroyed(three)
@@ -205,7 +205,7 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     start(one_node)
     records = fill(one_node, 150)
     assert node.stop() == 0
-    node.keys = {"data_uses": 250}
+    node.encryption = {"data_key.max_uses": 250}
     one_node.storage = {"disk_reserve_bytes": min(shutil.disk_usage(node.dir).free * 3 // 4, 1 << 40)}
     start(one_node)
     wait_for(lambda: "of free disk" in former(node).get("obstacle", ""), "the lack of room")
@@ -215,7 +215,7 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/metrics") as page:
         assert re.findall(rb'key_overdue{kind="(.*)"} 1', page.read()) == [b"data"]
     assert node.stop() == 0
-    one_node.storage, node.keys = {}, None
+    one_node.storage, node.encryption = {}, None
     node.write_config()
     node.start()
     wait_destroyed(one_node)
@@ -226,7 +226,7 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
 @soak
 def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
     node = one_node.nodes[0]
-    node.keys = {"reseal_bytes_per_second": 65536}
+    node.encryption = {"reencrypt_bytes_per_second": 65536}
     start(one_node)
     records = fill(one_node, 100)
     assert node.stop() == 0  # so that its disk has all of them
@@ -238,7 +238,7 @@ def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
     reload(node, {"cluster.sealers": ["app"]})
     one_node.strongroom("seal", "--reason", "a test")
     wait_for(lambda: not search.in_memory(node.process.pid, needles), "the keys to be wiped")
-    node.keys = None
+    node.encryption = None
     node.write_config()
     one_node.strongroom("unseal", "--config", node.config_path)
     wait_destroyed(one_node)
@@ -261,9 +261,9 @@ def test_a_restore_follows_the_archive_secrets(one_node):
     private.touch(mode=0o600)
     made = one_node.strongroom("keygen", "--recovery", "--out", public).stdout
     private.write_text(re.search("^strongroom-recovery-private-1 .*", made, re.M)[0])
-    node.offsite = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500, "drill": "false",
+    node.backup = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms", "restore_test": {"enabled": "false"},
                     "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
-    node.keys = {"archive_uses": 8, "archive_age_ms": 86400000}
+    node.encryption = {"backup_secret.max_uses": 8, "backup_secret.max_age": "1d"}
     audited.configure([node])
     start(one_node)
     assert [key["source"] for key in keys(one_node, "recovery")] == [str(public)]
@@ -281,11 +281,11 @@ def test_a_restore_follows_the_archive_secrets(one_node):
     one_node.strongroom("snapshot", "now")
     newest = keys(one_node, "archive")[0]["fingerprint"]
     one_node.strongroom("keygen", "--recovery", "--out", another := one_node.dir / "another")
-    reload(node, {"offsite.recovery_keys": [public, another], "keys.archive_age_ms": 0})
+    reload(node, {"backup.recovery_keys": [public, another], "encryption.backup_secret.max_age": "0"})
     assert len({key["fingerprint"] for key in keys(one_node, "recovery")}) == 2
     assert keys(one_node, "archive")[0]["due_ms"] == 0
 
-    node.offsite = None
+    node.backup = None
     node.write_config()
     for words, value in (([], "last"), (["--signed-by", newest, "--at", str(revision)], "first")):
         node.kill()

@@ -205,13 +205,13 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
     def fails():
         return Command(one_node).fails(1, "unseal", "--config", node.config_path)
 
-    away = node.kek_path.rename(node.dir / "away")
-    assert str(node.kek_path) in fails()
-    one_node.strongroom("keygen", "--out", node.kek_path)
+    away = node.master_key_path.rename(node.dir / "away")
+    assert str(node.master_key_path) in fails()
+    one_node.strongroom("keygen", "--out", node.master_key_path)
     assert "stays sealed" in fails()
-    away.replace(node.kek_path)
+    away.replace(node.master_key_path)
     node.config_path.write_text(node.config_path.read_text().replace(
-        f"kek_file: {node.kek_path}", f"kek_command: until test -e {away}; do sleep 0.1; done; false"))
+        f"file: {node.master_key_path}", f"command: until test -e {away}; do sleep 0.1; done; false"))
     with Command(one_node).start("unseal", "--config", node.config_path) as command:
         wait_for(lambda: is_sealed(node, "unsealing"), "it to say that it may have keys")
         away.touch()
@@ -233,7 +233,7 @@ def test_under_systemd_after_an_upgrade_with_a_target_that_hangs(one_node, monke
     binary = shutil.copy(STRONGROOMD, node.dir)
     monkeypatch.setattr("cluster.STRONGROOMD", Path(binary))
     one_node.strongroom("keygen", "--recovery", "--out", node.dir / "recovery")
-    node.offsite = {"recovery_keys": [node.dir / "recovery"], "targets": [
+    node.backup = {"recovery_keys": [node.dir / "recovery"], "targets": [
         {"name": "far", "url": "s3://bucket/x", "region": "far", "credentials_command": "sleep 600"}]}
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         start_managed(node, manager)
@@ -251,7 +251,7 @@ def test_with_a_disk_that_hangs(one_node):
         pytest.skip(disk.missing() or "a sanitized build has no wiper")
     [node] = one_node.nodes
     with closing(disk.Disk(node.data_dir)) as volume, closing(one_node):
-        configure(node, {**SEALERS, "storage.log_segment_bytes": 1 << 20})
+        configure(node, {**SEALERS, "raft.log_segment_bytes": 1 << 20})
         one_node.start()
         key = {"data": search.data_keys(node)[1]}
         assert search.in_memory(node.process.pid, key)

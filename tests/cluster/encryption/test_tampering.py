@@ -34,7 +34,7 @@ class Victim:
 
     def __init__(self, directory):
         self.cluster = Cluster(directory, 1, election_timeout_ms=150, storage={
-            "unindexed_entries": 16, "memtable_entries": 16, "log_segment_bytes": 1 << 20, "log_keep_entries": 1})
+            "index_buffer_entries": 16, "memtable_entries": 16, "log_segment_bytes": 1 << 20, "log_retention_entries": 1})
         self.node = self.cluster.nodes[0]
         self.node.audit = {"enabled": "true"}
         self.node.subjects = ["'person/*/'"]

@@ -64,7 +64,7 @@ def live_a_year(there, count):
 def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
     cluster = there.cluster
     give_clocks(cluster)
-    there.nodes[0].offsite.update(retention={"last": 200, "changes_days": 400}, drill=SOAK)
+    there.nodes[0].backup.update(retention={"last": 200, "incremental_days": 400}, restore_test={"enabled": SOAK})
     audited.configure(cluster.nodes)
     start_with_subjects(cluster)
     audited.wait_on(cluster)
@@ -141,14 +141,14 @@ def fingerprint(cluster):
 
 def test_the_keys_at_the_target_and_a_restored_cluster(there):
     cluster = there.cluster
-    node, section = there.nodes[0], there.nodes[0].offsite
+    node, section = there.nodes[0], there.nodes[0].backup
     cluster.nodes = [node]
     node.write_config()
     cluster.start()
     put(node, HER + b"old", b"from before the pattern")
     there.wait_shipped()
     # The only full backup knows no pattern.
-    reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period_ms": 0})
+    reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period": "0"})
     wait_for(lambda: status(node).record.patterns, "the pattern")
     put(node, HER + b"notes", SECRET)
     put(node, b"person/1/notes", b"one")
@@ -220,14 +220,14 @@ def test_the_keys_follow_a_new_recovery_key(there):
     newer.touch(0o600)
     newer.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout)[0])
     for other in cluster.nodes[1:]:
-        other.offsite = {**node.offsite, "recovery_keys": [there.path / "newer.pub"]}
+        other.backup = {**node.backup, "recovery_keys": [there.path / "newer.pub"]}
     start_with_subjects(cluster)
     erase(cluster, "person/3/")
     wait_for(lambda: len({path.stem[-16:] for path in there.target.glob("subjects/*/*")}) == 2,
              "keys for both, since members disagree")
     assert there.restore("--at", str(early), "--to", there.path / "aside").returncode == 0
     cluster.close()
-    node.offsite["recovery_keys"] = [there.path / "newer.pub"]
+    node.backup["recovery_keys"] = [there.path / "newer.pub"]
     start_with_subjects(cluster)
     erase(cluster, "person/3/")
     cluster.strongroom("snapshot", "now")

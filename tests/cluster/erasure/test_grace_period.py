@@ -37,7 +37,7 @@ def node(there):
     node = there.nodes[0]
     there.cluster.nodes = [node]
     node.grace_period_ms, node.administrators = None, ["root", "app"]
-    node.cluster_config = lambda plain=node.cluster_config: {**plain(), "replica_check_ms": 1000}
+    node.cluster_config = lambda plain=node.cluster_config: {**plain(), "consistency_check_interval": "1s"}
     audited.configure([node])
     there.cluster.pki.client("root")
     give_clocks(there.cluster)
@@ -173,7 +173,7 @@ def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(ther
 def test_values_older_than_their_pattern_are_removed_and_their_backups_named(there):
     cluster, node = there.cluster, there.nodes[0]
     cluster.nodes = [node]
-    node.offsite["retention"] = {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "changes_days": 0}
+    node.backup["retention"] = {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0}
     node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
     node.write_config()
     cluster.start()
@@ -205,7 +205,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     assert not Investigator(there.key).read_node(node).finds(needles)
 
     node.data_dir.rename(node.dir / "original")
-    section = node.offsite
+    section = node.backup
     assert there.restore("--at", str(old), "--bump", "0").returncode == 0
     assert "compacted" in refusal(there.start(), messages.RangeRequest(key=b"person/1/old", revision=old))
     node.kill()

@@ -144,7 +144,7 @@ def test_writes_that_erasures_overtake_are_sealed_again(one_node):
 @soak
 def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     cluster = there.cluster
-    there.nodes[0].offsite.update(every_ms=10000, claim_timeout_ms=2000)
+    there.nodes[0].backup.update(full_interval="10s", claim_timeout="2s")
     cluster.storage["memtable_entries"] = 32
     start_with_subjects(cluster)
     kept, gone, until = {}, [], time.monotonic() + 40
@@ -198,7 +198,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     first.kill()
     first.data_dir.rename(first.dir / "restored")
     cluster.strongroom("recover", "--config", first.config_path, "--survivor",
-                       f"{first.dir}/old={first.kek_path}", "--i-know-they-are-gone")
+                       f"{first.dir}/old={first.master_key_path}", "--i-know-they-are-gone")
     assert is_whole(there.start())
     wait_for(lambda: status(first).record.former_clusters, "the record to be its own")
     assert erase(cluster, next(iter(kept)).decode())["had_key"]

@@ -33,7 +33,7 @@ def watched(channel, key, end, count):
 
 def test_long_keys_work_from_the_first_write_to_a_restore(there):  # noqa: F811
     cluster, node = there.cluster, there.nodes[0]
-    audited.configure(cluster.nodes, reads=["ward/"])
+    audited.configure(cluster.nodes, read_prefixes=["ward/"])
     start_with_subjects(cluster)
     audited.wait_on(cluster)
     there.wait_shipped()

@@ -150,11 +150,11 @@ class Client:
 @pytest.fixture
 def compared(tmp_path):
     """Three nodes that compare their states every second."""
-    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 500, "unindexed_entries": 1000,
+    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 500, "index_buffer_entries": 1000,
                                             "log_segment_bytes": 4 << 20})
     for node in cluster.nodes:
         config = type(node).config(node)
-        config["cluster"]["replica_check_ms"] = 1000
+        config["cluster"]["consistency_check_interval"] = "1s"
         node.config = lambda config=config: config
         node.write_config()
     try:

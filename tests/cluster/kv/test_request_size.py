@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""client.request_bytes_max: the largest request that can be configured passes through every layer."""
+"""client.max_request_bytes: the largest request that can be configured passes through every layer."""
 
 import os
 import shutil
@@ -17,7 +17,7 @@ CEILING = LIMITS["REQUEST_BYTES_CEILING"]
 
 def test_the_largest_request_is_replicated_and_restored(there):  # noqa: F811
     cluster, key = there.cluster, b"person/1/scan"
-    cluster.client["request_bytes_max"] = CEILING
+    cluster.client["max_request_bytes"] = CEILING
     start_with_subjects(cluster)
     value = os.urandom(CEILING - 1000)
     follower = cluster.followers()[0]
@@ -31,7 +31,7 @@ def test_the_largest_request_is_replicated_and_restored(there):  # noqa: F811
     there.wait_shipped()
     cluster.close()
     shutil.rmtree(there.nodes[0].data_dir)
-    cluster.client["request_bytes_max"] = 65536  # limits new requests only
+    cluster.client["max_request_bytes"] = 65536  # limits new requests only
     there.nodes[0].write_config()
     there.restore()
     node = there.start()

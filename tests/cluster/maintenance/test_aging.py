@@ -112,14 +112,14 @@ class Application:
 def node(tmp_path):
     if disk.missing():
         pytest.skip(disk.missing())
-    cluster = Cluster(tmp_path, 1, storage={"disk_reserve_bytes": 256 * MIB, "keep_history_ms": 1000},
-                      login={"token_idle_ms": 5000, "token_age_ms": 5000})
+    cluster = Cluster(tmp_path, 1, storage={"disk_reserve_bytes": 256 * MIB, "history_retention": "1s"},
+                      auth={"token_idle_timeout": "5s", "token_max_age": "5s"})
     cluster.top_level["memory_limit_bytes"] = 256 * MIB
     only = cluster.nodes[0]
     small_disk = Disk(only.dir / "disk", DISK_BYTES)
     try:
         only.data_dir = small_disk.mountpoint / "data"
-        audited.configure([only], retention_ms=2000)
+        audited.configure([only], retention="2s")
         cluster.start()
         yield only
     finally:

@@ -27,7 +27,7 @@ JUMP_S = 100 * DAY_S  # certificates are still valid
 def node(tmp_path):
     cluster = Cluster(tmp_path, 1)
     node = cluster.nodes[0]
-    node.cluster_config = lambda plain=node.cluster_config: {**plain(), "replica_check_ms": 1000}
+    node.cluster_config = lambda plain=node.cluster_config: {**plain(), "consistency_check_interval": "1s"}
     give_clocks(cluster)
     yield node
     cluster.close()
@@ -41,8 +41,8 @@ def restart(node):
 
 def test_the_audit_log_and_the_keys_survive_a_jump_and_a_restart(node):
     cluster = node.cluster
-    node.keys = {"data_age_ms": 30 * DAY_S * 1000}
-    audited.configure([node], retention_ms=10 * DAY_S * 1000)
+    node.encryption = {"data_key.max_age": "30d"}
+    audited.configure([node], retention="10d")
     start(cluster)
     audited.wait_on(cluster)
     cluster.put("person/1", "v")
@@ -64,21 +64,21 @@ def test_the_audit_log_and_the_keys_survive_a_jump_and_a_restart(node):
     wait_rounds(node)
     assert state() == before and metric(node, "clock_jumped") == 1
 
-    node.keys = {"data_age_ms": 0}
+    node.encryption = {"data_key.max_age": "0"}
     confirm(node, JUMP_S)
     wait_for(lambda: audited.status(cluster)["log"]["first"] > before[0], "pruning")
     node.write_config()
     restart(node)
     assert metric(node, "clock_jumped") == 0
 
-    node.keys = {"data_age_ms": 30 * DAY_S * 1000}
+    node.encryption = {"data_key.max_age": "30d"}
     reload(node, {})
     wait_for(lambda: [key for key in keys(cluster, "data") if key["id"] not in before[1]], "a new data key")
 
 
 def test_a_jump_back_rotates_no_key(node):
     """A key that is dated in the future is otherwise due."""
-    node.keys = {"data_age_ms": 300 * DAY_S * 1000}
+    node.encryption = {"data_key.max_age": "300d"}
     set_clock(node, JUMP_S)
     start(node.cluster)
     set_clock(node, 0)
@@ -91,9 +91,9 @@ def test_backups_survive_a_jump(node):
     target, public = cluster.dir / "target", cluster.dir / "recovery.pub"
     target.mkdir()
     cluster.strongroom("keygen", "--recovery", "--out", public)
-    node.offsite = {"recovery_keys": [public], "spread_ms": 0, "every_ms": DAY_S * 1000, "drill": "false",
+    node.backup = {"recovery_keys": [public], "jitter": "0", "full_interval": "1d", "restore_test": {"enabled": "false"},
                     "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}],
-                    "retention": {"last": 1, "daily": 1, "monthly": 0, "yearly": 0, "changes_days": 0}}
+                    "retention": {"last": 1, "daily": 1, "monthly": 0, "yearly": 0, "incremental_days": 0}}
     noon_s = (DAY_S / 2 - time.time()) % DAY_S  # no day ends during the test
     set_clock(node, noon_s)
     start(cluster)

@@ -40,7 +40,7 @@ def fill(cluster, kilobytes=20 << 10):
 @pytest.fixture(scope="module")
 def filled(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("filled"), 3, storage={
-        "memtable_entries": 32, "unindexed_entries": 64, "log_segment_bytes": 4 << 20})
+        "memtable_entries": 32, "index_buffer_entries": 64, "log_segment_bytes": 4 << 20})
     try:
         cluster.start()
         fill(cluster)

@@ -37,8 +37,8 @@ def start_with_secrets(cluster, log_format, has_tls):
     credentials = node.dir / "credentials"
     credentials.write_text("[default]\naws_access_key_id = plantedid\naws_secret_access_key = plantedkey\n")
     credentials.chmod(0o600)
-    s3 = {"endpoint": f"https://127.0.0.1:{free_port()}", "attempts": 1}
-    node.offsite = {"recovery_keys": [node.dir / "recovery.pub"], "spread_ms": 0, "targets": [
+    s3 = {"endpoint": f"https://127.0.0.1:{free_port()}", "max_attempts": 1}
+    node.backup = {"recovery_keys": [node.dir / "recovery.pub"], "jitter": "0", "targets": [
         {"name": "a", "url": "s3://bucket/a", **s3, "credentials_file": credentials,
          "proxy": f"http://127.0.0.1:{free_port()}"},
         {"name": "b", "url": "s3://bucket/b", **s3, "credentials_command": "/bin/ls /planted"}]}

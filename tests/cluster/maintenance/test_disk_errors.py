@@ -26,7 +26,7 @@ pytestmark = pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
 @pytest.fixture
 def failing(tmp_path, faults):
     """A cluster of three whose disks can be made to fail: fail(node, CALL, PART)."""
-    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "unindexed_entries": 64,
+    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64,
                                             "log_segment_bytes": 1 << 20})
 
     def fail(node, call, part, error=errno.EIO):

@@ -22,8 +22,8 @@ pytestmark = pytest.mark.skipif(disk.missing() is not None, reason=str(disk.miss
 def disks(tmp_path):
     """A cluster of three, each with a disk of its own."""
     cluster = Cluster(tmp_path, 3, storage={
-        "memtable_entries": 64, "unindexed_entries": 128, "log_segment_bytes": MIB,
-        "log_keep_bytes": 2 * MIB, "disk_reserve_bytes": RESERVE})
+        "memtable_entries": 64, "index_buffer_entries": 128, "log_segment_bytes": MIB,
+        "log_retention_bytes": 2 * MIB, "disk_reserve_bytes": RESERVE})
     made = []
     try:
         for node in cluster.nodes:

@@ -34,7 +34,7 @@ def test_there_is_nothing_to_defragment(shared):
 
 
 def test_history_goes_by_itself(tmp_path):
-    cluster = Cluster(tmp_path, 3, storage={"keep_history_ms": 1000})
+    cluster = Cluster(tmp_path, 3, storage={"history_retention": "1s"})
     try:
         cluster.start()
         with cluster.nodes[0].channel() as channel:

@@ -25,7 +25,7 @@ def writes_directly(node):
                                                       (4096, "no", False)])
 def test_the_log_is_written_directly_where_that_works(tmp_path, sector, buffered, direct):
     cluster = Cluster(tmp_path, 1, storage={"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 0,
-                                            "log_buffered": buffered})
+                                            "log_buffered_io": buffered})
     node = cluster.nodes[0]
     own = disk.Disk(node.dir / "disk", sector=sector)
     try:

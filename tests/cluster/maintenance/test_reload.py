@@ -29,25 +29,25 @@ def node(one_node):
 
 def test_settings_take_effect(node):
     cluster = node.cluster
-    node.kek_path.unlink()
+    node.master_key_path.unlink()
     assert "nothing has changed" in Runbook(cluster, "reload", node).run()
     node.zone = "moved"
-    result = reload(node, {"log.format": "json", "client.loops": 1, "cluster.administrators": ["app"]})
+    result = reload(node, {"log.format": "json", "client.threads": 1, "cluster.administrators": ["app"]})
     assert result["changed"] == ["cluster.members.zone", "cluster.administrators", "log.format"]
-    assert result["needs_restart"] == ["client.loops"]
+    assert result["needs_restart"] == ["client.threads"]
     assert "cluster.administrators" in cluster.strongroom("reload", client="n1", check=False).stdout
-    assert told(cluster, "reload")[0]["needs_restart"] == ["client.loops"]
+    assert told(cluster, "reload")[0]["needs_restart"] == ["client.threads"]
     wait_for(lambda: '"msg":"reloaded"' in node.log(), "a line in JSON")
     wait_for(lambda: cluster.members()["members"]["n1"]["zone"] == "moved", "the new zone")
     assert 'zone="moved"' in admin(node, "/metrics")[1]
 
     with node.channel() as channel:
         rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=20)
-        reload(node, {"client.connections_max": 1, "log.level": "error"})
+        reload(node, {"client.max_connections": 1, "log.level": "error"})
         assert not can_call(node)
         configure(node, {})
         node.process.send_signal(signal.SIGHUP)
-        wait_for(lambda: 'changed="client.connections_max log.level"' in node.log(), "the reload")
+        wait_for(lambda: 'changed="client.max_connections log.level"' in node.log(), "the reload")
         assert can_call(node) and "connections refused" not in node.log()
 
 
@@ -56,21 +56,21 @@ def test_the_audit_begins_and_tells_of_reloads(node):
     reload(node, {"audit.enabled": True})
     audited.wait_on(cluster)
     cluster.get("person/before")
-    reload(node, {"audit.enabled": True, "audit.reads": ["person/"]})
+    reload(node, {"audit.enabled": True, "audit.read_prefixes": ["person/"]})
     cluster.get("person/after")
     assert [entry["keys"][0]["key"] for entry in audited.search(cluster, "--prefix", "person/")] == ["person/after"]
-    wait_for(lambda: any(entry["operation"] == "node.reload" and entry["detail"].endswith(": audit.reads")
+    wait_for(lambda: any(entry["operation"] == "node.reload" and entry["detail"].endswith(": audit.read_prefixes")
                          for entry in audited.search(cluster)), "the reload in the audit")
 
 
 def test_a_file_that_does_not_pass_changes_nothing(node):
     for wrong, reason in [({"client.lops": 1}, "client.lops"),
                           ({"peer.tls.crl": "/none"}, "/none"),
-                          ({"kek_file": "/none"}, "/none"),
+                          ({"encryption.master_key.file": "/none"}, "/none"),
                           ({"cluster.name": "other"}, "data_dir"),
                           ({"data_dir": node.dir}, "data_dir"),
                           (offsite(node, "a", recovery_keys=["/none"]), "recovery_keys"),
-                          (offsite(node, "a", regions_allowed=["near"]), "region")]:
+                          (offsite(node, "a", allowed_regions=["near"]), "region")]:
         result = reload(node, {"cluster.administrators": ["nobody"], **wrong}, check=False)
         assert not result["reloaded"] and reason in result["error"]
     assert "strongroom_reload_rejected 1" in admin(node, "/metrics")[1]
@@ -84,12 +84,12 @@ def test_targets_schedules_and_recovery_keys(node):
     def shipped(name):
         return len(list((node.dir / name).glob("*/full/*.srm")))
 
-    assert reload(node, offsite(node, "a"))["changed"] == ["offsite"]
+    assert reload(node, offsite(node, "a"))["changed"] == ["backup"]
     wait_for(lambda: shipped("a"), "a first backup")
-    assert reload(node, offsite(node, "b"))["changed"] == ["offsite.targets"]
+    assert reload(node, offsite(node, "b"))["changed"] == ["backup.targets"]
     wait_for(lambda: shipped("b"), "a backup at the new target")
     (node.dir / "recovery").unlink()
-    assert reload(node, offsite(node, "b"))["changed"] == ["offsite.recovery_keys"]
+    assert reload(node, offsite(node, "b"))["changed"] == ["backup.recovery_keys"]
     wait_for(lambda: shipped("b") > 1, "a backup for the new key")
     reload(node, offsite(node, "b", times=["03:17"]))
     assert "03:17" in cluster.strongroom("snapshot", "status").stdout
@@ -105,9 +105,9 @@ def test_reloads_under_load(node):
         for i in range(1, 50):
             node.zone = f"zone-{i}"
             configure(node, {**offsite(node, "ab"[i % 2]), "cluster.administrators": [f"x{i}", "app"],
-                             "cluster.preferred_zones": [node.zone], "login.attempts_max": i,
-                             "client.request_timeout_ms": 50000 + i, "client.connections_max": 100 + i,
-                             "storage.keep_history_revisions": 1000 + i, "image.bytes_per_second": i << 20,
+                             "cluster.preferred_zones": [node.zone], "auth.max_login_attempts": i,
+                             "client.request_timeout": f"{50000 + i}ms", "client.max_connections": 100 + i,
+                             "storage.history_retention_revisions": 1000 + i, "raft.snapshot_bytes_per_second": i << 20,
                              "storage.scrub_bytes_per_second": i << 20, "log.level": ("info", "warn")[i % 2]})
             node.process.send_signal(signal.SIGHUP)
             assert admin(node, "/metrics")[0] == admin(node, "/status")[0] == 200

@@ -20,7 +20,7 @@ A_DAY_MS = 86400000
 def node(tmp_path):
     """Stopped, with 2 MB that no start reads."""
     cluster = Cluster(tmp_path, 1, storage={
-        "start_check_bytes": 1, "memtable_entries": 16, "unindexed_entries": 16})
+        "start_check_bytes": 1, "memtable_entries": 16, "index_buffer_entries": 16})
     try:
         cluster.start()
         with cluster.wait_leader().channel() as channel:
@@ -50,12 +50,12 @@ def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
     (node.data_dir / "state" / "scrub").unlink()  # as after an upgrade: it never had a pass
     rate = 256 << 10
     began = time.monotonic()
-    serve(node, scrub_interval_ms=100, scrub_bytes_per_second=rate)
+    serve(node, scrub_interval="100ms", scrub_bytes_per_second=rate)
     wait_for(lambda: 0.05 <= metric(node, "scrub_progress_ratio") < 1, "a part of a pass")
     assert metric(node, "scrub_read_bytes_total") < rate * (time.monotonic() - began + 1)
     assert node.stop() == 0
 
-    serve(node, scrub_interval_ms=A_DAY_MS, scrub_bytes_per_second=64 << 10)
+    serve(node, scrub_interval="1d", scrub_bytes_per_second=64 << 10)
     assert 0.05 <= metric(node, "scrub_progress_ratio") < 1
     assert "none yet; one runs" in node.cluster.strongroom("status").stdout
     node.kill()
@@ -81,7 +81,7 @@ def test_damage_that_nobody_reads_ends_the_node_for_good(node):
             file.seek(-1, 1)
             file.write(bytes([byte ^ 1]))
     flip()
-    start(node, scrub_interval_ms=100)
+    start(node, scrub_interval="100ms")
     assert node.wait_exit() == EXIT_CORRUPT
     assert 'msg="stopped serving" reason="scrub of' in node.log()
     refused = node.run_once()

@@ -16,7 +16,7 @@ VALUE = bytes(MIB)
 
 @pytest.fixture
 def node(tmp_path):
-    cluster = Cluster(tmp_path, 1, client={"request_timeout_ms": 60000})
+    cluster = Cluster(tmp_path, 1, client={"request_timeout": "1m"})
     try:
         cluster.top_level["memory_limit_bytes"] = 256 * MIB
         cluster.nodes[0].write_config()

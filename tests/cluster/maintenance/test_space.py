@@ -103,7 +103,7 @@ def test_compaction_and_defragmentation_recover_a_full_disk(small_disk):
 
 def test_retention_keeps_a_small_disk_from_filling(small_disk):
     """The default size of the retained Raft log is larger than this disk."""
-    node = start_alone(small_disk, disk_reserve_bytes=12 * MIB, keep_history_ms=1000)
+    node = start_alone(small_disk, disk_reserve_bytes=12 * MIB, history_retention="1s")
     for _ in range(120):
         wait_for(lambda: put(node, "history", os.urandom(MIB // 2)) is None, "space to come back")
     wait_for_puts(node)
@@ -180,19 +180,19 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
     assert not flood_is_rejected(10)
     reload(budget_bytes=MIB)
     wait_for(lambda: flood_is_rejected(10), "the reader to be throttled again")
-    reload(budget_bytes=MIB, retention_ms=1000)
+    reload(budget_bytes=MIB, retention="1s")
     one_node.strongroom("audit", "adopt")
     wait_for(lambda: metric(node, "audit_bytes") < MIB // 4, "pruning")
     assert not flood_is_rejected(10)
 
 
 def test_history_retention_survives_a_restart(one_node):
-    node = start_alone(one_node, keep_history_ms=4000)
+    node = start_alone(one_node, history_retention="4s")
     old = one_node.revision()
     wait_for(lambda: put(node, "k") is None and metric(node, "compact_revision") >= old, "a compaction")
     before_restart = one_node.revision()
     assert node.stop() == 0
-    start_alone(one_node, keep_history_ms=1000)
+    start_alone(one_node, history_retention="1s")
     # A node that had lost its samples would first compact to a revision from after its start.
     first = wait_for(lambda: re.search(r"history compacted.*revision=(\d+)",
                                        node.log().rpartition('msg="storage open"')[2]), "the next compaction")

@@ -29,16 +29,16 @@ def expect_exit(node, code, *texts):
 @pytest.mark.parametrize("change, field", [
     (lambda c: c.update(surprise=1), "surprise"),
     (lambda c: c["client"].update(surprise="x"), "client.surprise"),
-    (lambda c: c["client"].update(loops="many"), "client.loops"),
-    (lambda c: c["client"].update(loops=99), "client.loops"),
-    (lambda c: c["peer"].update(election_timeout_ms=-1), "peer.election_timeout_ms"),
+    (lambda c: c["client"].update(threads="many"), "client.threads"),
+    (lambda c: c["client"].update(threads=99), "client.threads"),
+    (lambda c: c["raft"].update(election_timeout="-1s"), "raft.election_timeout"),
     (lambda c: c["log"].update(level="loud"), "log.level"),
     (lambda c: c.update(name="n9"), "name"),
     (lambda c: c.pop("data_dir"), "data_dir"),
     (lambda c: c["cluster"].update(members="n1"), "cluster.members"),
     (lambda c: c["cluster"]["members"][0].pop("zone"), "zone"),
-    (lambda c: c.update(offsite={"targets": [{"name": "far", "url": "file:///far"}],
-                                 "recovery_keys": ["/far.pub"], "drill": "nope"}), "offsite.drill"),
+    (lambda c: c.update(backup={"targets": [{"name": "far", "url": "file:///far"}],
+                                 "recovery_keys": ["/far.pub"], "restore_test": {"enabled": "nope"}}), "backup.restore_test.enabled"),
 ], ids=["unknown", "unknown-nested", "not-a-number", "too-large", "negative", "not-a-level",
         "no-such-member", "missing", "not-a-list", "no-zone", "neither-true-nor-false"])
 def test_wrong_configuration(one_node, change, field):
@@ -93,7 +93,7 @@ def expect_still_good(cluster, node):
 def test_keys_that_root_gives_to_a_group_are_taken(one_node):
     """As Kubernetes mounts them."""
     node = one_node.nodes[0]
-    os.chmod(node.kek_path, 0o440)
+    os.chmod(node.master_key_path, 0o440)
     os.chmod(one_node.pki.path(f"{node.name}.key"), 0o440)
     one_node.start()
     one_node.put("k", "v")
@@ -108,18 +108,18 @@ def new_kek(node):
 def test_wrong_missing_and_open_kek(one_node):
     node = born(one_node)
     other = new_kek(node)
-    write_config(node, lambda c: c.update(kek_file=other))
+    write_config(node, lambda c: c["encryption"]["master_key"].update(file=other))
     expect_exit(node, 1, "cannot start", "keyring")
-    write_config(node, lambda c: c.update(kek_file=node.dir / "nowhere"))
+    write_config(node, lambda c: c["encryption"]["master_key"].update(file=node.dir / "nowhere"))
     expect_exit(node, 1, "cannot start", str(node.dir / "nowhere"))
-    os.chmod(node.kek_path, 0o444)
+    os.chmod(node.master_key_path, 0o444)
     node.write_config()
-    expect_exit(node, 1, "cannot start", str(node.kek_path), "mode 444 lets others in")
-    os.chmod(node.kek_path, 0o400)
+    expect_exit(node, 1, "cannot start", str(node.master_key_path), "mode 444 lets others in")
+    os.chmod(node.master_key_path, 0o400)
     short = node.dir / "short-kek"
     short.write_text("abc")
     os.chmod(short, 0o400)
-    write_config(node, lambda c: c.update(kek_file=short))
+    write_config(node, lambda c: c["encryption"]["master_key"].update(file=short))
     expect_exit(node, 1, "cannot start", "expected 32 bytes or 64 hexadecimal digits")
     expect_still_good(one_node, node)
 

@@ -17,7 +17,7 @@ def test_strangers_get_status_codes_and_a_learner_is_no_voter(tmp_path):
     with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
         node, = cluster.nodes
         config = node.config()
-        config["admin"].update(tls=config["client"]["tls"], open_probes=True)
+        config["admin"].update(tls=config["client"]["tls"], unauthenticated_probes=True)
         node.config = config.copy
         node.write_config()
         cluster.start()

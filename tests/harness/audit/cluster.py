@@ -21,7 +21,7 @@ READS = "person/"  # reads of these keys are audited
 
 def configure(nodes, **section):
     for node in nodes:
-        node.audit = {"enabled": True, "reads": [READS], **section}
+        node.audit = {"enabled": True, "read_prefixes": [READS], **section}
         node.write_config()
 
 

@@ -31,9 +31,9 @@ def as_ann(cluster, *words, password="right"):
 
 def change_master_key(node):
     new = os.urandom(32).hex() + "\n"
-    node.kek_path.write_text(new + node.kek_path.read_text())
+    node.master_key_path.write_text(new + node.master_key_path.read_text())
     node.cluster.strongroom("key", "rewrap", node.name)
-    node.kek_path.write_text(new)
+    node.master_key_path.write_text(new)
 
 
 @pytest.fixture(scope="module")

@@ -36,9 +36,9 @@ class Fleet:
         credentials = self.secret("credentials", f"[default]\naws_access_key_id = {ACCESS_KEY}\n"
                                                   f"aws_secret_access_key = {SECRET_KEY}\n")
         for node in self.cluster.nodes:
-            node.offsite = {
-                "recovery_keys": [public], "every_ms": DAY_MS, "spread_ms": 0,
-                "changes_every_ms": 300, "claim_timeout_ms": 5000, **section,
+            node.backup = {
+                "recovery_keys": [public], "full_interval": "1d", "jitter": "0",
+                "incremental_interval": "300ms", "claim_timeout": "5s", **section,
                 "targets": [{"name": "far", "url": s3.url, "endpoint": s3.ceph.endpoint,
                              "region": REGION, "ca_file": s3.ceph.ca,
                              "credentials_file": credentials}]}

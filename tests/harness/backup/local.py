@@ -22,8 +22,8 @@ class Shipping:
         public = path / "recovery.pub"
         subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", public], check=True,
                        capture_output=True)
-        self.section = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500,
-                        "claim_timeout_ms": 2000, **section,
+        self.section = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms",
+                        "claim_timeout": "2s", **section,
                         "targets": [{"name": "far", "url": f"file://{self.target}",
                                      "region": "elsewhere", **section.get("target", {})}]}
         self.section.pop("target", None)
@@ -31,7 +31,7 @@ class Shipping:
 
     def configure(self):
         for node in self.cluster.nodes:
-            node.offsite = self.section
+            node.backup = self.section
             node.write_config()
 
     @property
@@ -91,5 +91,5 @@ def offsite(node, *names, **more):
         node.cluster.strongroom("keygen", "--recovery", "--out", key)
     for name in names:
         (node.dir / name).mkdir(exist_ok=True)
-    return {"offsite": {"recovery_keys": [key], "spread_ms": 0, "claim_timeout_ms": 2000, **more, "targets": [
+    return {"backup": {"recovery_keys": [key], "jitter": "0", "claim_timeout": "2s", **more, "targets": [
         {"name": name, "url": f"file://{node.dir / name}", "region": "far"} for name in names]}}

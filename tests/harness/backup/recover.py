@@ -13,7 +13,7 @@ def add(cluster, node, *options, nodes):
 
 def recover(cluster, node, survivors, *options):
     named = [word for survivor in survivors
-             for word in ("--survivor", f"{survivor.data_dir}={survivor.kek_path}")]
+             for word in ("--survivor", f"{survivor.data_dir}={survivor.master_key_path}")]
     return subprocess.run([STRONGROOM, "recover", "--config", node.config_path, *named, *options],
                           capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
@@ -31,4 +31,4 @@ class Left:
 
     def __init__(self, node):
         self.data_dir = node.data_dir
-        self.kek_path = node.kek_path
+        self.master_key_path = node.master_key_path

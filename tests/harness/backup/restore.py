@@ -35,11 +35,11 @@ class Shipped:
         private = re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group()
         self.key.touch(mode=0o600)
         self.key.write_text(private + "\n")
-        section = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500,
-                   "claim_timeout_ms": 5000, "every_ms": 86400000,
+        section = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms",
+                   "claim_timeout": "5s", "full_interval": "1d",
                    "targets": [{"name": "far", "url": self.url}]}
         for node in self.cluster.nodes:
-            node.offsite = section
+            node.backup = section
             node.write_config()
         self.node = None
 
@@ -81,7 +81,7 @@ class Shipped:
     def start(self, offsite=None):
         """Start the first node, alone, on what was restored."""
         node = self.cluster.nodes[0]
-        node.offsite = offsite
+        node.backup = offsite
         node.write_config()
         self.cluster.nodes = [node]
         node.start()

@@ -22,8 +22,8 @@ ALL_FAULTS = [*faults.PROCESS_FAULTS, *faults.NETWORK_FAULTS, *faults.MEMORY_FAU
               faults.move_leader, faults.add_member, faults.leave_behind,
               *(faults.LONG_FAULTS if MINUTES >= LONG_MINUTES else [])]
 NEED_DISKS = (*faults.DISK_FAULTS, faults.freeze_all_for_long)
-SMALL = {"memtable_entries": 2000, "unindexed_entries": 4000, "log_segment_bytes": 256 << 10,
-         "log_keep_bytes": 0, "start_check_bytes": 1, "scrub_interval_ms": 10000}
+SMALL = {"memtable_entries": 2000, "index_buffer_entries": 4000, "log_segment_bytes": 256 << 10,
+         "log_retention_bytes": 0, "start_check_bytes": 1, "scrub_interval": "10s"}
 no_network = why_not()
 needs_network = pytest.mark.skipif(no_network is not None,
                                    reason=f"NO NETWORK NAMESPACES HERE: {no_network}")

@@ -18,5 +18,5 @@ def wait_rounds(node):
 
 
 def confirm(node, shift_s):
-    reload(node, {"cluster.clock_confirmed_ms": int((time.time() + shift_s) * 1000)})
+    reload(node, {"cluster.clock_confirmed_at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + shift_s))})
     wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")

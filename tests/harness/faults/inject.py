@@ -253,7 +253,7 @@ def flood_connections(cluster, chooser):
 def give_clocks(cluster):
     """Before the start: wall clocks that can be set, one a node."""
     for node in cluster.nodes:
-        node.keys = {"data_age_ms": 0}  # or it starts anew with other keys when a year passes
+        node.encryption = {"data_key.max_age": "0"}  # or it starts anew with other keys when a year passes
         node.write_config()
         node.clock_path = node.dir / "clock-shift"
         node.clock_path.write_bytes(struct.pack("q", 0))

@@ -150,7 +150,7 @@ static inline void check_with_recovery_key(struct years *years, struct sr_restor
 static inline void check_reach(const struct years *years, const struct sr_backup_window *window)
 {
     const struct world *world = years->world;
-    uint64_t back_ms = world->now_ms - world->config.retention.changes_days * DAY;
+    uint64_t back_ms = world->now_ms - world->config.retention.incremental_days * DAY;
     if (years->seed == 0 && window->from_ms > back_ms && window->from_ms > MIDNIGHT + HOUR) {
         fail_msg("day %llu: %llu days back are all that can be restored",
                  (unsigned long long)years->counts.days,

@@ -47,18 +47,18 @@ static void choose_policy(struct years *years, struct sr_config_backup *config)
 {
     static const uint64_t every_ms[] = {DAY, 2 * DAY, 7 * DAY};
     if (years->seed == 0) {
-        config->every_ms = DAY;
+        config->full_interval_ms = DAY;
         config->retention.last = 10;
         config->retention.daily = 14;
         config->retention.monthly = 12;
         return;
     }
-    config->every_ms = every_ms[chance(years, 3)];
+    config->full_interval_ms = every_ms[chance(years, 3)];
     config->retention.last = 1 + (unsigned)chance(years, 10);
     config->retention.daily = (unsigned)chance(years, 15);
     config->retention.monthly = (unsigned)chance(years, 13);
     config->retention.yearly = (unsigned)chance(years, 3);
-    config->retention.changes_days = (unsigned)chance(years, chance(years, 8) == 0 ? 36 : 8);
+    config->retention.incremental_days = (unsigned)chance(years, chance(years, 8) == 0 ? 36 : 8);
 }
 
 static void years_found(struct years *years)

@@ -43,12 +43,13 @@ data:
 {{- define "strongroom.files" }}
 # The top of a volume belongs to root, and may have lost+found.
 data_dir: /var/lib/strongroom/data
-kek_file: /etc/strongroom/master.key
+encryption:
+  master_key: {file: /etc/strongroom/master.key}
 client:
   tls: &tls {certificate: /etc/strongroom/tls.crt, private_key: /etc/strongroom/tls.key, ca: /etc/strongroom/ca.crt}
 peer:
   tls: *tls
 admin:
   tls: {<<: *tls, ca: /etc/strongroom/monitoring-ca.crt}
-  open_probes: true
+  unauthenticated_probes: true
 {{- end }}

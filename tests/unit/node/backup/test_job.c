@@ -217,7 +217,7 @@ static void test_what_need_not_be_kept_goes(void **state)
     struct world *world = world_open(HOUR);
     (void)state;
     world->config.retention.last = 3;
-    world->config.retention.changes_days = 0;
+    world->config.retention.incremental_days = 0;
     for (unsigned i = 0; i < 8; i++) {
         put_some(world, 2);
         world_run(world, HOUR, 20 * SECOND);

@@ -418,7 +418,7 @@ static void test_a_full_catalogue_is_said_and_pruned(void **state)
     }
     assert_in_range(entries(world), 4, 5);
     world->config.retention.last = 2;
-    world->config.retention.changes_days = 0;
+    world->config.retention.incremental_days = 0;
     claims_refused = 0;
     member->intercept = refuse_claims;
     world_run(world, 2 * HOUR, 10 * SECOND);
@@ -457,7 +457,7 @@ static void test_what_was_shipped_under_another_name_stays(void **state)
     assert_in_range(before.count, 6, 8);
     world->target.name = name;
     world->config.retention.last = 2;
-    world->config.retention.changes_days = 0;
+    world->config.retention.incremental_days = 0;
     for (unsigned i = 0; i < 8; i++) {
         put_some(world, 1);
         world_run(world, HOUR, MINUTE);

@@ -46,7 +46,7 @@ static void expect_still_there(struct world *world, struct picture *picture)
 static void live(struct world *world, unsigned count)
 {
     world->config.retention.last = 1;
-    world->config.retention.changes_days = 0;
+    world->config.retention.incremental_days = 0;
     for (unsigned i = 0; i < count; i++) {
         ship_changes(world, 3);
         ship_full(world);

@@ -42,7 +42,7 @@ static struct world *open_alone(unsigned last)
 {
     struct world *world = world_open(HOUR);
     world->config.retention.last = last;
-    world->config.retention.changes_days = 0;
+    world->config.retention.incremental_days = 0;
     world->leader = 2; /* nobody leaves it to the others */
     world->members[1].dead = true;
     world->members[2].dead = true;
@@ -227,7 +227,7 @@ static void test_changes_go_when_they_are_old_and_not_needed(void **state)
 {
     struct world *world = open_alone(100);
     (void)state;
-    world->config.retention.changes_days = 1;
+    world->config.retention.incremental_days = 1;
     live(world, 30);
     assert_int_equal(expect_changes(world), 30); /* none is proven: a restore may need them all */
     prove(world, 4);
@@ -300,7 +300,7 @@ static void test_a_clock_that_is_ahead_makes_nothing_old(void **state)
 {
     struct world *world = open_alone(1);
     (void)state;
-    world->config.retention.changes_days = 1;
+    world->config.retention.incremental_days = 1;
     world->members[0].intercept = stamp_at_once;
     world->locked_until_ms = world->now_ms + 6 * HOUR;
     live(world, 3);

@@ -271,7 +271,7 @@ static void test_changes_have_something_to_be_put_on(void **state)
         struct sr_retained list[128];
         size_t count = 0;
         int64_t gone = 0; /* changes up to there */
-        config.retention.changes_days = 35;
+        config.retention.incremental_days = 35;
         for (size_t i = 0; i < 2 * 400; i++) {
             uint64_t now_ms = NOW + i * (DAY / 2);
             assert_true(count < 128);

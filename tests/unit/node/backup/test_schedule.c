@@ -19,7 +19,7 @@ static char *five_times[] = {"00:30", "05:00", "09:45", "14:30", "23:59"};
 static struct sr_schedule at_times(uint64_t spread_ms, uint64_t cluster_id)
 {
     struct sr_config_backup config = {
-        .times = five_times, .times_count = 5, .spread_ms = spread_ms};
+        .full_times = five_times, .full_times_count = 5, .jitter_ms = spread_ms};
     struct sr_schedule schedule;
     sr_schedule_init(&schedule, &config, cluster_id);
     return schedule;
@@ -27,7 +27,7 @@ static struct sr_schedule at_times(uint64_t spread_ms, uint64_t cluster_id)
 
 static struct sr_schedule every(uint64_t every_ms, uint64_t spread_ms, uint64_t cluster_id)
 {
-    struct sr_config_backup config = {.every_ms = every_ms, .spread_ms = spread_ms};
+    struct sr_config_backup config = {.full_interval_ms = every_ms, .jitter_ms = spread_ms};
     struct sr_schedule schedule;
     sr_schedule_init(&schedule, &config, cluster_id);
     return schedule;

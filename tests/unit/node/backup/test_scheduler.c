@@ -72,7 +72,7 @@ static void start(struct threads *threads)
 {
     struct sr_err err = {0};
     *threads = (struct threads){.world = world_open(DAY)};
-    threads->world->config.changes_every_ms = 200;
+    threads->world->config.incremental_interval_ms = 200;
     threads->world->config.claim_timeout_ms = 1000;
     pthread_mutex_init(&threads->log, NULL);
     write_key(threads);

@@ -228,11 +228,11 @@ static inline struct world *world_open(uint64_t every_ms)
     world->target = (struct sr_config_target){.name = name, .url = world->url};
     world->config = (struct sr_config_backup){.targets = &world->target,
                                               .targets_count = 1,
-                                              .every_ms = every_ms,
-                                              .changes_every_ms = 10 * SECOND,
+                                              .full_interval_ms = every_ms,
+                                              .incremental_interval_ms = 10 * SECOND,
                                               .claim_timeout_ms = 30 * SECOND};
     world->config.retention.last = 100;
-    world->config.retention.changes_days = 35;
+    world->config.retention.incremental_days = 35;
     world->leader = 1;
     world->now_ms = MIDNIGHT;
     fixture_ok(sr_recovery_generate(&world->recovery, &err), &err);

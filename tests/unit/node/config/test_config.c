@@ -15,7 +15,7 @@
 static const char good[] =
     "name: n2\n"                                                                /* line 1 */
     "data_dir: /var/lib/strongroom\n"                                           /* 2 */
-    "kek_file: /etc/strongroom/kek\n"                                           /* 3 */
+    "encryption: {master_key: {file: /etc/strongroom/master.key}}\n"            /* 3 */
     "cluster:\n"                                                                /* 4 */
     "  name: records\n"                                                         /* 5 */
     "  members:\n"                                                              /* 6 */
@@ -102,7 +102,7 @@ static void test_reads_fields(void **state)
     struct sr_config *config = load_text(good);
     assert_string_equal(config->name, "n2");
     assert_string_equal(config->data_dir, "/var/lib/strongroom");
-    assert_string_equal(config->kek_file, "/etc/strongroom/kek");
+    assert_string_equal(config->master_key_file, "/etc/strongroom/master.key");
     assert_string_equal(config->cluster.name, "records");
     assert_int_equal(config->cluster.members_count, 2);
     assert_string_equal(config->cluster.members[0].peer_address, "10.0.0.1:2380");
@@ -118,22 +118,22 @@ static void test_defaults(void **state)
 {
     (void)state;
     struct sr_config *config = load_text(good);
-    assert_int_equal(config->client.loops, 0);
-    assert_int_equal(config->client.connections_max, SR_CONNECTIONS_MAX);
+    assert_int_equal(config->client.threads, 0);
+    assert_int_equal(config->client.max_connections, SR_CONNECTIONS_MAX);
     assert_int_equal(config->client.request_timeout_ms, SR_REQUEST_TIMEOUT_MS + 2000);
     assert_int_equal(config->client.drain_timeout_ms, 10000);
-    assert_int_equal(config->peer.election_timeout_ms, 1000);
-    assert_int_equal(config->peer.tick_ms, 50);
+    assert_int_equal(config->raft.election_timeout_ms, 1000);
+    assert_int_equal(config->raft.tick_interval_ms, 50);
     assert_string_equal(config->admin.listen, "127.0.0.1:2381");
     assert_null(config->admin.tls);
-    assert_int_equal(config->storage.map_bytes, 0);
+    assert_int_equal(config->storage.max_db_bytes, 0);
     assert_int_equal(config->storage.memtable_entries, SR_MEMTABLE_ENTRIES_MAX);
     assert_int_equal(config->storage.memtable_bytes, SR_MEMTABLE_BYTES_MAX);
-    assert_int_equal(config->storage.unindexed_entries, SR_INDEX_BUFFER_ENTRIES_MAX);
+    assert_int_equal(config->storage.index_buffer_entries, SR_INDEX_BUFFER_ENTRIES_MAX);
     assert_int_equal(config->storage.disk_reserve_bytes, 256 << 20);
-    assert_int_equal(config->storage.log_segment_bytes, 16 << 20);
-    assert_int_equal(config->storage.log_keep_bytes, 1 << 30);
-    assert_int_equal(config->storage.log_keep_entries, 2000000);
+    assert_int_equal(config->raft.log_segment_bytes, 16 << 20);
+    assert_int_equal(config->raft.log_retention_bytes, 1 << 30);
+    assert_int_equal(config->raft.log_retention_entries, 2000000);
     assert_int_equal(config->log.level, SR_LOG_INFO);
     assert_int_equal(config->log.format, SR_LOG_LOGFMT);
     sr_config_free(config);
@@ -143,17 +143,17 @@ static void test_reads_what_defaults_cover(void **state)
 {
     (void)state;
     struct sr_config *config =
-        load_edited(NULL, "  election_timeout_ms: 300\n  tick_ms: 25\n"
+        load_edited(NULL, "raft: {election_timeout: 300ms, tick_interval: 25ms}\n"
                           "admin:\n  listen: 10.0.0.2:2381\n"
                           "  tls: {certificate: /a/c, private_key: /a/k, ca: /a/ca}\n"
-                          "storage: {map_bytes: 1073741824, disk_reserve_bytes: 0}\n"
+                          "storage: {max_db_bytes: 1073741824, disk_reserve_bytes: 0}\n"
                           "log: {level: debug, format: json}\n");
-    assert_int_equal(config->peer.election_timeout_ms, 300);
-    assert_int_equal(config->peer.tick_ms, 25);
+    assert_int_equal(config->raft.election_timeout_ms, 300);
+    assert_int_equal(config->raft.tick_interval_ms, 25);
     assert_int_equal(config->client.request_timeout_ms, SR_REQUEST_TIMEOUT_MS + 600);
     assert_string_equal(config->admin.listen, "10.0.0.2:2381");
     assert_string_equal(config->admin.tls->private_key, "/a/k");
-    assert_int_equal(config->storage.map_bytes, 1 << 30);
+    assert_int_equal(config->storage.max_db_bytes, 1 << 30);
     assert_int_equal(config->storage.disk_reserve_bytes, 0);
     assert_int_equal(config->log.level, SR_LOG_DEBUG);
     assert_int_equal(config->log.format, SR_LOG_JSON);
@@ -218,12 +218,14 @@ struct wrong {
     const char *text; /* what follows "<file>:" */
 };
 
-#define NAME_RULE    "must be 1 to 63 of a-z, 0-9 and '-', the first and last not '-'"
-#define ADDRESS_RULE "must be host:port or [address]:port, the port from 1 to 65535"
+#define NAME_RULE    "must be 1 to 63 of a-z, 0-9 and '-', and not start or end with '-'"
+#define ADDRESS_RULE "must be host:port or [address]:port, with a port from 1 to 65535"
+#define TICK_RULE    "must be a duration from 5ms to 1s, with a unit (ms, s, m, h, d)"
+#define ENTRIES_RULE "must be an integer from 16 to 1000000"
 
 /* Lines 26 to 30 of a file; a target may go on behind it, or the section. */
-#define OFFSITE                                                                                    \
-    "offsite:\n"                                                                                   \
+#define BACKUP                                                                                     \
+    "backup:\n"                                                                                    \
     "  recovery_keys: [/r/key.pub]\n"                                                              \
     "  targets:\n"                                                                                 \
     "    - name: far\n"                                                                            \
@@ -233,8 +235,8 @@ static const struct wrong wrongs[] = {
     /* Fields that are not there, or should not be. */
     {"name: n2\n", "", "1: name: missing"},
     {"data_dir: /var/lib/strongroom\n", "", "1: data_dir: missing"},
-    {"kek_file: /etc/strongroom/kek\n", "",
-     "1: kek_file: missing: give one of kek_file, kek_command and kek_credential"},
+    {"encryption: {master_key: {file: /etc/strongroom/master.key}}\n", "",
+     "1: encryption.master_key: exactly one of file, command, and credential is required"},
     {"  name: records\n", "", "4: cluster.name: missing"},
     {"      zone: b\n", "", "11: cluster.members[1].zone: missing"},
     {"      peer_address: 10.0.0.1:2380\n", "", "7: cluster.members[0].peer_address: missing"},
@@ -267,60 +269,58 @@ static const struct wrong wrongs[] = {
     {NULL, "log: {level: 2}\n", "26: log.level: must be one of debug, info, warn, error"},
     {NULL, "log: {format: xml}\n", "26: log.format: must be one of logfmt, json"},
 
+    {NULL, "log.level: debug\n",
+     "26: a field name must not be empty or contain dots or brackets; nest the fields"},
+    {NULL, "encryption2: 1\n", "26: encryption2: unknown field"},
+    {NULL, "lo: {level: debug}\n", "26: lo: unknown field"},
+    {NULL, "log: {level: {a: b}}\n", "26: log.level: must be a single value"},
+    {NULL, "log: [debug]\n", "26: log: must be a mapping of fields"},
+    {NULL, "audit: {read_prefixes: [[a]]}\n", "26: audit.read_prefixes[0]: must be a single value"},
+    {NULL, "audit: {enabled: true, read_prefixes: ['']}\n", NULL},
+
+    /* Durations and times. */
+    {NULL, "raft: {tick_interval: 25}\n", "26: raft.tick_interval: " TICK_RULE},
+    {NULL, "raft: {tick_interval: fast}\n", "26: raft.tick_interval: " TICK_RULE},
+    {NULL, "raft: {tick_interval: -5ms}\n", "26: raft.tick_interval: " TICK_RULE},
+    {NULL, "raft: {tick_interval: 4ms}\n", "26: raft.tick_interval: " TICK_RULE},
+    {NULL, "raft: {tick_interval: 1s1ms}\n", "26: raft.tick_interval: " TICK_RULE},
+    {NULL, "raft:\n  tick_interval:\n", "27: raft.tick_interval: " TICK_RULE},
+    {NULL, "raft: {tick_interval: 4294967346ms}\n", "26: raft.tick_interval: " TICK_RULE},
+    {NULL, "raft:\n  election_timeout: 300ms\n  tick_interval: 101ms\n",
+     "28: raft.tick_interval: 101ms is more than a third of raft.election_timeout (300ms)"},
+    {NULL, "storage: {history_retention: 1s, history_retention_revisions: 1}\n",
+     "26: storage.history_retention_revisions: cannot be combined with storage.history_retention"},
+    {"  name: records\n", "  name: records\n  clock_confirmed_at: 2030-01-31T08:00:00Z\n", NULL},
+    {"  name: records\n", "  name: records\n  clock_confirmed_at: 1896076800000\n",
+     "6: cluster.clock_confirmed_at: must be a time such as 2030-01-31T08:00:00Z"},
+
     /* Numbers. */
-    {NULL, "  places:\n    - name: N2\n      peer_address: a:1\n",
-     "27: peer.places[0].name: must be 1 to 63 of a-z, 0-9 and '-', the first and last not '-'"},
-    {NULL, "  places:\n    - name: n2\n      peer_address: a\n",
-     "28: peer.places[0].peer_address: must be host:port or [address]:port, the port from 1 to "
-     "65535"},
-    {NULL, "storage: {keep_history_ms: 1, keep_history_revisions: 1}\n",
-     "26: storage.keep_history_revisions: storage.keep_history_ms is set: only one of the two can "
-     "be"},
-    {NULL, "  tick_ms: fast\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms: 12k\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms: -5\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms: 0x10\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms: 010\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms: [10]\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms:\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms: 4\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  tick_ms: 1001\n", "26: peer.tick_ms: must be a whole number from 5 to 1000"},
-    {NULL, "  election_timeout_ms: 149\n",
-     "26: peer.election_timeout_ms: must be a whole number from 150 to 60000"},
-    {NULL, "  election_timeout_ms: 99999999999999999999\n",
-     "26: peer.election_timeout_ms: must be a whole number from 150 to 60000"},
-    {NULL, "  election_timeout_ms: 300\n  tick_ms: 101\n",
-     "27: peer.tick_ms: 101 is more than a third of peer.election_timeout_ms (300)"},
-    {"  listen: 0.0.0.0:2379\n", "  listen: 0.0.0.0:2379\n  loops: 9\n",
-     "19: client.loops: must be a whole number from 0 to 8"},
-    {"  listen: 0.0.0.0:2379\n", "  connections_max: 0\n  listen: 0.0.0.0:2379\n",
-     "18: client.connections_max: must be a whole number from 1 to 10000"},
-    {"  listen: 0.0.0.0:2379\n", "  request_timeout_ms: 0\n  listen: 0.0.0.0:2379\n",
-     "18: client.request_timeout_ms: must be a whole number from 100 to 600000"},
-    {"  listen: 0.0.0.0:2379\n", "  drain_timeout_ms: 600001\n  listen: 0.0.0.0:2379\n",
-     "18: client.drain_timeout_ms: must be a whole number from 0 to 600000"},
-    {NULL, "storage:\n  map_bytes: 1\n",
-     "27: storage.map_bytes: must be a whole number from 67108864 to 70368744177664"},
-    {NULL, "storage:\n  memtable_entries: 0\n",
-     "27: storage.memtable_entries: must be a whole number from 16 to 1000000"},
-    {NULL, "storage:\n  unindexed_entries: 15\n",
-     "27: storage.unindexed_entries: must be a whole number from 16 to 10000000"},
-    {NULL, "storage:\n  memtable_bytes: 0\n",
-     "27: storage.memtable_bytes: must be a whole number from 65536 to 4294967296"},
+    {NULL, "storage: {memtable_entries: 12k}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
+    {NULL, "storage: {memtable_entries: -50}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
+    {NULL, "storage: {memtable_entries: 0x100}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
+    {NULL, "storage: {memtable_entries: 0100}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
+    {NULL, "storage: {memtable_entries: 15}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
+    {NULL, "storage: {memtable_entries: 1000001}\n", "26: storage.memtable_entries: " ENTRIES_RULE},
+    {NULL, "storage: {memtable_entries: 18446744073709551716}\n",
+     "26: storage.memtable_entries: " ENTRIES_RULE},
+    {"  listen: 0.0.0.0:2379\n", "  listen: 0.0.0.0:2379\n  threads: 9\n",
+     "19: client.threads: must be an integer from 0 to 8"},
+    {"  listen: 0.0.0.0:2379\n", "  max_connections: 0\n  listen: 0.0.0.0:2379\n",
+     "18: client.max_connections: must be an integer from 1 to 10000"},
+    {NULL, "storage:\n  max_db_bytes: 1\n",
+     "27: storage.max_db_bytes: must be an integer from 67108864 to 70368744177664"},
     {NULL, "storage:\n  disk_reserve_bytes: no\n",
-     "27: storage.disk_reserve_bytes: must be a whole number from 0 to 1099511627776"},
-    {NULL, "storage:\n  log_segment_bytes: 5\n",
-     "27: storage.log_segment_bytes: must be a whole number from 65536 to 1073741824"},
-    {NULL, "image:\n  bytes_per_second: 1048575\n",
-     "27: image.bytes_per_second: 1048575 is too slow for any image to arrive: at least 1048576, "
-     "or "
-     "0 for no limit"},
-    {NULL, "storage:\n  log_keep_bytes: all\n",
-     "27: storage.log_keep_bytes: must be a whole number from 0 to 1099511627776"},
+     "27: storage.disk_reserve_bytes: must be an integer from 0 to 1099511627776"},
+    {NULL, "raft:\n  snapshot_bytes_per_second: 1048575\n",
+     "27: raft.snapshot_bytes_per_second: must be at least 1048576, or 0 for no limit"},
+    {NULL, "  address_overrides:\n    - name: N2\n      peer_address: a:1\n",
+     "27: peer.address_overrides[0].name: " NAME_RULE},
+    {NULL, "  address_overrides:\n    - name: n2\n      peer_address: a\n",
+     "28: peer.address_overrides[0].peer_address: " ADDRESS_RULE},
 
     /* Names. */
     {"name: n2\n", "name: N2\n", "1: name: " NAME_RULE},
-    {"name: n2\n", "name: n3\n", "1: name: \"n3\" is none of cluster.members"},
+    {"name: n2\n", "name: n3\n", "1: name: \"n3\" is not in cluster.members"},
     {"  name: records\n", "  name: my records\n", "5: cluster.name: " NAME_RULE},
     {"    - name: n1\n", "    - name: -n1\n", "7: cluster.members[0].name: " NAME_RULE},
     {"    - name: n1\n", "    - name: n1.example\n", "7: cluster.members[0].name: " NAME_RULE},
@@ -329,9 +329,9 @@ static const struct wrong wrongs[] = {
      "7: cluster.members[0].name: " NAME_RULE},
     {"      zone: a\n", "      zone: a_b\n", "8: cluster.members[0].zone: " NAME_RULE},
     {"    - name: n1\n", "    - name: n2\n",
-     "11: cluster.members[1].name: \"n2\" is already cluster.members[0]"},
+     "11: cluster.members[1].name: \"n2\" is already used by cluster.members[0]"},
     {"\"[fd00::2]:2380\"", "10.0.0.1:2380",
-     "13: cluster.members[1].peer_address: \"10.0.0.1:2380\" is already that of "
+     "13: cluster.members[1].peer_address: \"10.0.0.1:2380\" is already used by "
      "cluster.members[0]"},
 
     /* Addresses. */
@@ -357,71 +357,76 @@ static const struct wrong wrongs[] = {
 
     /* Files. */
     {"/var/lib/strongroom", "var", "2: data_dir: must be an absolute path"},
-    {"/etc/strongroom/kek", "./kek", "3: kek_file: must be an absolute path"},
+    {"/etc/strongroom/master.key", "./master.key",
+     "3: encryption.master_key.file: must be an absolute path"},
     {"/t/n2.crt", "n2.crt", "20: client.tls.certificate: must be an absolute path"},
     {"/p/n2.key", "n2.key", "25: peer.tls.private_key: must be an absolute path"},
     {NULL, "admin:\n  tls: {certificate: /a, private_key: /b, ca: c}\n",
      "27: admin.tls.ca: must be an absolute path"},
 
     /* Off-site. */
-    {NULL, "offsite:\n  every_ms: 1000\n", "26: offsite.targets: missing"},
-    {NULL, OFFSITE "  every_ms: 999\n",
-     "31: offsite.every_ms: must be a whole number from 1000 to 604800000"},
-    {NULL, OFFSITE "  drill_every_ms: 604800001\n",
-     "31: offsite.drill_every_ms: must be a whole number from 0 to 604800000"},
-    {NULL, OFFSITE "  times: [\"00:00\", \"24:00\"]\n",
-     "31: offsite.times[1]: must be HH:MM, from 00:00 to 23:59"},
-    {NULL, OFFSITE "  times: [\"07:00\", \"07:00\"]\n",
-     "31: offsite.times[1]: must be later than the one before it"},
-    {NULL, OFFSITE "  every_ms: 5000\n  times: [\"07:00\"]\n",
-     "31: offsite.every_ms: offsite.times is given too: only one of the two may be"},
-    {NULL, OFFSITE "  regions_allowed: [eu-west-1]\n",
-     "29: offsite.targets[0].region: missing, and offsite.regions_allowed demands one"},
-    {NULL, OFFSITE "      region: us-east-1\n  regions_allowed: [eu-west-1, eu-west-3]\n",
-     "31: offsite.targets[0].region: \"us-east-1\" is none of offsite.regions_allowed"},
-    {NULL, OFFSITE "      region: eu-west-3\n  regions_allowed: [eu-west-1, eu-west-3]\n", NULL},
-    {NULL, OFFSITE "      lock: forever\n",
-     "31: offsite.targets[0].lock: must be one of none, governance, compliance"},
-    {NULL, OFFSITE "      lock: compliance\n",
-     "29: offsite.targets[0].lock_days: lock and lock_days belong together"},
-    {NULL, OFFSITE "  drill: nope\n", "31: offsite.drill: must be true or false"},
-    {NULL, OFFSITE "  drill:\n", "31: offsite.drill: must be true or false"},
-    {NULL, OFFSITE "      virtual_host: flase\n",
-     "31: offsite.targets[0].virtual_host: must be true or false"},
-    {NULL, OFFSITE "      checksum_sha256: 2\n",
-     "31: offsite.targets[0].checksum_sha256: must be true or false"},
-    {NULL, OFFSITE "      sse: rot13\n",
-     "31: offsite.targets[0].sse: must be one of none, aes256, kms"},
-    {NULL, OFFSITE "      part_bytes: 5\n",
-     "31: offsite.targets[0].part_bytes: must be a whole number from 5242880 to 67108864"},
-    {NULL, OFFSITE "      credentials_file: here\n",
-     "31: offsite.targets[0].credentials_file: must be an absolute path"},
-    {NULL, OFFSITE "    - {name: far, url: \"s3://b\"}\n",
-     "31: offsite.targets[1].name: \"far\" is already offsite.targets[0]"},
-    {NULL, OFFSITE "    - {name: near, url: \"s3://bucket/prefix/\"}\n",
-     "31: offsite.targets[1].url: offsite.targets[0] has the same place: their backups would "
-     "get the same numbers"},
-    {NULL, OFFSITE "  retention: {last: 500, daily: 400, monthly: 120}\n",
-     "31: offsite.retention.last: last, daily, monthly and yearly are too many together: there is "
-     "room for 1015 backups of each target"},
-    {NULL, OFFSITE "    - {name: near, url: \"https://b\"}\n",
-     "31: offsite.targets[1].url: must be s3://BUCKET/PREFIX or file:///DIRECTORY"},
-    {NULL, OFFSITE "      endpoint: s3.example\n",
-     "29: offsite.targets[0]: s3://bucket/prefix: endpoint is https://HOST or https://HOST:PORT"},
-    {NULL, OFFSITE "      credentials_file: /c\n      credentials_command: cat /c\n",
-     "29: offsite.targets[0]: s3://bucket/prefix: credentials come from a file or from a command"},
-    {NULL, OFFSITE "      storage_class: very cold\n",
-     "29: offsite.targets[0]: s3://bucket/prefix: storage_class: that is no storage class"},
-    {NULL, OFFSITE "    - {name: near, url: \"file:///tmp\", endpoint: \"https://h\"}\n",
-     "31: offsite.targets[1]: file:///tmp: it has settings that only an s3:// target can have"},
-    {NULL, OFFSITE "    - {name: near, url: \"file:///not/mounted\"}\n", NULL},
-    {NULL, OFFSITE "  retention: {last: 0}\n",
-     "31: offsite.retention.last: must be a whole number from 1 to 500"},
-    {NULL, OFFSITE "  retention: {weekly: 1}\n", "31: offsite.retention.weekly: unknown field"},
+    {NULL, "backup:\n  full_interval: 1s\n", "26: backup.targets: missing"},
+    {NULL, BACKUP "  full_interval: 999ms\n",
+     "31: backup.full_interval: must be a duration from 1s to 7d, with a unit (ms, s, m, h, d)"},
+    {NULL, BACKUP "  restore_test: {min_interval: 7d1ms}\n",
+     "31: backup.restore_test.min_interval: must be a duration from 0 to 7d, with a unit (ms, s, "
+     "m, h, d)"},
+    {NULL, BACKUP "  full_times: [\"00:00\", \"24:00\"]\n",
+     "31: backup.full_times[1]: must be HH:MM, from 00:00 to 23:59"},
+    {NULL, BACKUP "  full_times: [\"07:00\", \"07:00\"]\n",
+     "31: backup.full_times[1]: must be later than the previous entry"},
+    {NULL, BACKUP "  full_interval: 5s\n  full_times: [\"07:00\"]\n",
+     "31: backup.full_interval: cannot be combined with backup.full_times"},
+    {NULL, BACKUP "  allowed_regions: [eu-west-1]\n",
+     "29: backup.targets[0].region: required when backup.allowed_regions is set"},
+    {NULL, BACKUP "      region: us-east-1\n  allowed_regions: [eu-west-1, eu-west-3]\n",
+     "31: backup.targets[0].region: \"us-east-1\" is not in backup.allowed_regions"},
+    {NULL, BACKUP "      region: eu-west-3\n  allowed_regions: [eu-west-1, eu-west-3]\n", NULL},
+    {NULL, BACKUP "      object_lock_mode: forever\n",
+     "31: backup.targets[0].object_lock_mode: must be one of none, governance, compliance"},
+    {NULL, BACKUP "      object_lock_mode: compliance\n",
+     "29: backup.targets[0].object_lock_days: must be set together with object_lock_mode"},
+    {NULL, BACKUP "  restore_test: {enabled: nope}\n",
+     "31: backup.restore_test.enabled: must be true or false"},
+    {NULL, BACKUP "  restore_test: {enabled: }\n",
+     "31: backup.restore_test.enabled: must be true or false"},
+    {NULL, BACKUP "      virtual_host: flase\n",
+     "31: backup.targets[0].virtual_host: must be true or false"},
+    {NULL, BACKUP "      checksum_sha256: 2\n",
+     "31: backup.targets[0].checksum_sha256: must be true or false"},
+    {NULL, BACKUP "      sse: rot13\n",
+     "31: backup.targets[0].sse: must be one of none, aes256, kms"},
+    {NULL, BACKUP "      part_bytes: 5\n",
+     "31: backup.targets[0].part_bytes: must be an integer from 5242880 to 67108864"},
+    {NULL, BACKUP "      credentials_file: here\n",
+     "31: backup.targets[0].credentials_file: must be an absolute path"},
+    {NULL, BACKUP "    - {name: far, url: \"s3://b\"}\n",
+     "31: backup.targets[1].name: \"far\" is already used by backup.targets[0]"},
+    {NULL, BACKUP "    - {name: near, url: \"s3://bucket/prefix/\"}\n",
+     "31: backup.targets[1].url: same location as backup.targets[0]; their backups would get the "
+     "same sequence numbers"},
+    {NULL, BACKUP "  retention: {last: 500, daily: 400, monthly: 120}\n",
+     "31: backup.retention.last: last, daily, monthly, and yearly add up to more than the limit of "
+     "1015 backups for each target"},
+    {NULL, BACKUP "    - {name: near, url: \"https://b\"}\n",
+     "31: backup.targets[1].url: must be s3://BUCKET/PREFIX or file:///DIRECTORY"},
+    {NULL, BACKUP "      endpoint: s3.example\n",
+     "29: backup.targets[0]: s3://bucket/prefix: endpoint is https://HOST or https://HOST:PORT"},
+    {NULL, BACKUP "      credentials_file: /c\n      credentials_command: cat /c\n",
+     "29: backup.targets[0]: s3://bucket/prefix: credentials come from a file or from a command"},
+    {NULL, BACKUP "      storage_class: very cold\n",
+     "29: backup.targets[0]: s3://bucket/prefix: storage_class: that is no storage class"},
+    {NULL, BACKUP "    - {name: near, url: \"file:///tmp\", endpoint: \"https://h\"}\n",
+     "31: backup.targets[1]: file:///tmp: it has settings that only an s3:// target can have"},
+    {NULL, BACKUP "    - {name: near, url: \"file:///not/mounted\"}\n", NULL},
+    {NULL, BACKUP "  retention: {last: 0}\n",
+     "31: backup.retention.last: must be an integer from 1 to 500"},
+    {NULL, BACKUP "  retention: {weekly: 1}\n", "31: backup.retention.weekly: unknown field"},
 
     /* YAML itself. */
     {"name: n2\n", "name: &n n2\n", NULL},
-    {"kek_file: /etc/strongroom/kek\n", "kek_file: *n\n", "3: aliases are not supported"},
+    {"encryption: {master_key: {file: /etc/strongroom/master.key}}\n",
+     "encryption.master_key.file: *n\n", "3: aliases are not supported"},
     {NULL, "---\nname: x\n", "26: a second document; one is expected"},
     {NULL, "log: [\n", "27: did not find expected node content"},
     {NULL, "log: {a: {b: {c: {d: {e: {f: {g: {h: 1}}}}}}}}\n",
@@ -528,40 +533,40 @@ static void test_missing_file(void **state)
 static void test_offsite(void **state)
 {
     (void)state;
-    char *text = edited(NULL, OFFSITE "      region: eu-west-3\n"
-                                      "      lock: governance\n"
-                                      "      lock_days: 30\n"
-                                      "      parts_parallel: 2\n"
-                                      "  times: [\"00:10\", \"12:00\"]\n"
-                                      "  drill: off\n"
-                                      "  retention: {daily: 3}\n");
+    char *text = edited(NULL, BACKUP "      region: eu-west-3\n"
+                                     "      object_lock_mode: governance\n"
+                                     "      object_lock_days: 30\n"
+                                     "      upload_concurrency: 2\n"
+                                     "  full_times: [\"00:10\", \"12:00\"]\n"
+                                     "  restore_test: {enabled: off}\n"
+                                     "  retention: {daily: 3}\n");
     struct sr_config *config = load_text(text);
-    const struct sr_config_backup *offsite = config->offsite;
+    const struct sr_config_backup *offsite = config->backup;
     assert_int_equal(offsite->targets_count, 1);
     assert_string_equal(offsite->targets[0].name, "far");
     assert_string_equal(offsite->targets[0].region, "eu-west-3");
-    assert_int_equal(offsite->targets[0].lock, SR_TARGET_LOCK_GOVERNANCE);
-    assert_int_equal(offsite->targets[0].lock_days, 30);
-    assert_int_equal(offsite->targets[0].parts_parallel, 2);
+    assert_int_equal(offsite->targets[0].object_lock_mode, SR_TARGET_LOCK_GOVERNANCE);
+    assert_int_equal(offsite->targets[0].object_lock_days, 30);
+    assert_int_equal(offsite->targets[0].upload_concurrency, 2);
     assert_null(offsite->targets[0].endpoint);
-    assert_int_equal(offsite->every_ms, 0);
-    assert_int_equal(sr_config_time_of_day(offsite->times[1]), 12 * 3600);
-    assert_int_equal(offsite->changes_every_ms, 10000);
+    assert_int_equal(offsite->full_interval_ms, 0);
+    assert_int_equal(sr_config_time_of_day(offsite->full_times[1]), 12 * 3600);
+    assert_int_equal(offsite->incremental_interval_ms, 10000);
     assert_int_equal(offsite->claim_timeout_ms, 30000);
-    assert_false(offsite->drill);
-    assert_int_equal(offsite->drill_every_ms, 0);
+    assert_false(offsite->restore_test_enabled);
+    assert_int_equal(offsite->restore_test_min_interval_ms, 0);
     assert_int_equal(offsite->retention.last, 10);
     assert_int_equal(offsite->retention.daily, 3);
     sr_config_free(config);
     free(text);
-    text = edited(NULL, OFFSITE);
+    text = edited(NULL, BACKUP);
     config = load_text(text);
-    assert_int_equal(config->offsite->every_ms, 86400000 / 5);
-    assert_true(config->offsite->drill);
+    assert_int_equal(config->backup->full_interval_ms, 86400000 / 5);
+    assert_true(config->backup->restore_test_enabled);
     sr_config_free(config);
     free(text);
     config = load_text(good);
-    assert_null(config->offsite);
+    assert_null(config->backup);
     sr_config_free(config);
 }
 
@@ -577,13 +582,18 @@ static void test_documented_file(void **state)
     }
     struct sr_config *defaults = load_text(good);
     assert_memory_equal(&config->storage.memtable_entries, &defaults->storage.memtable_entries,
-                        sizeof(config->storage) - sizeof(config->storage.map_bytes));
-    assert_int_equal(config->peer.election_timeout_ms, defaults->peer.election_timeout_ms);
-    assert_int_equal(config->peer.tick_ms, defaults->peer.tick_ms);
-    assert_int_equal(config->client.loops, defaults->client.loops);
-    assert_int_equal(config->client.connections_max, defaults->client.connections_max);
+                        sizeof(config->storage) - sizeof(config->storage.max_db_bytes));
+    assert_int_equal(config->raft.election_timeout_ms, defaults->raft.election_timeout_ms);
+    assert_int_equal(config->raft.tick_interval_ms, defaults->raft.tick_interval_ms);
+    assert_int_equal(config->client.threads, defaults->client.threads);
+    assert_int_equal(config->client.max_connections, defaults->client.max_connections);
     assert_int_equal(config->client.request_timeout_ms, defaults->client.request_timeout_ms);
     assert_int_equal(config->client.drain_timeout_ms, defaults->client.drain_timeout_ms);
+    assert_memory_equal(&config->raft, &defaults->raft, sizeof(config->raft));
+    assert_memory_equal(&config->auth, &defaults->auth, sizeof(config->auth));
+    assert_memory_equal(&config->encryption, &defaults->encryption, sizeof(config->encryption));
+    assert_int_equal(config->audit.retention_ms, defaults->audit.retention_ms);
+    assert_int_equal(config->erasure.grace_period_ms, defaults->erasure.grace_period_ms);
     assert_memory_equal(&config->log, &defaults->log, sizeof(config->log));
     sr_config_free(defaults);
     sr_config_free(config);
@@ -601,17 +611,17 @@ static void test_documented_offsite(void **state)
     FILE *out = open_memstream(&text, &size);
     assert_non_null(in);
     while (fgets(line, sizeof(line), in) != NULL) {
-        in_section = in_section || strcmp(line, "# offsite:\n") == 0;
+        in_section = in_section || strcmp(line, "# backup:\n") == 0;
         fputs(in_section && strncmp(line, "# ", 2) == 0 ? line + 2 : line, out);
     }
     fclose(in);
     fclose(out);
     struct sr_config *config = load_text(text);
-    assert_non_null(config->offsite);
-    assert_int_equal(config->offsite->targets_count, 2);
-    assert_int_equal(config->offsite->times_count, 5);
-    assert_int_equal(config->offsite->retention.changes_days, 35);
-    assert_int_equal(config->offsite->targets[0].attempts, 6);
+    assert_non_null(config->backup);
+    assert_int_equal(config->backup->targets_count, 2);
+    assert_int_equal(config->backup->full_times_count, 5);
+    assert_int_equal(config->backup->retention.incremental_days, 35);
+    assert_int_equal(config->backup->targets[0].max_attempts, 6);
     sr_config_free(config);
     free(text);
 }

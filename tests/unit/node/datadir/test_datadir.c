@@ -68,7 +68,7 @@ static int set_up(void **state)
                "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n", 0400);
     fixture->member = (struct sr_config_member){.name = (char *)"n1", .id = 11};
     fixture->config = (struct sr_config){
-        .name = (char *)"n1", .data_dir = fixture->data_dir, .kek_file = fixture->kek_file};
+        .name = (char *)"n1", .data_dir = fixture->data_dir, .master_key_file = fixture->kek_file};
     fixture->config.cluster.id = 77;
     fixture->config.cluster.members = &fixture->member;
     fixture->config.cluster.members_count = 1;
@@ -315,12 +315,12 @@ static void the_kek_must_fit_and_be_private(void **state)
     struct fixture *fixture = *state;
     open_and_close(fixture, true);
     assert_int_equal(chmod(fixture->kek_file, 0444), 0);
-    refused(fixture, SR_KEY, "kek_file");
+    refused(fixture, SR_KEY, "encryption.master_key.file");
     write_file(fixture->kek_file,
                "ff0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n", 0400);
     refused(fixture, SR_KEY, "the master key is not its key");
     unlink(fixture->kek_file);
-    refused(fixture, SR_NOT_FOUND, "kek_file");
+    refused(fixture, SR_NOT_FOUND, "encryption.master_key.file");
 }
 
 int main(void)

@@ -31,8 +31,8 @@ static void begin(struct world *world)
     world->config = (struct sr_config_backup){
         .targets = &world->target,
         .targets_count = 1,
-        .every_ms = INTERVAL,
-        .retention = {.last = 3, .daily = 5, .monthly = 3, .yearly = 2, .changes_days = 2}};
+        .full_interval_ms = INTERVAL,
+        .retention = {.last = 3, .daily = 5, .monthly = 3, .yearly = 2, .incremental_days = 2}};
 }
 
 static void back_up_and_prune(struct world *world)
@@ -111,7 +111,7 @@ static void test_locked_incremental_backups_count_until_their_lock_expires(void 
     struct world world;
     (void)state;
     begin(&world);
-    world.target.lock_days = 30;
+    world.target.object_lock_days = 30;
     chain.since_revision = erasure.revision; /* the catalog no longer has them */
     struct sr_readable_backups *readable =
         sr_readable_backups(&world.config, &catalog, &erasure, START + 29 * DAY);

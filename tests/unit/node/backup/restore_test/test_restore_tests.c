@@ -68,7 +68,7 @@ static struct drills *begin(unsigned number)
     struct drills *drills = sr_zalloc(sizeof(*drills));
     struct world *world = world_open(DAY);
     drills->world = world;
-    world->config.drill = true;
+    world->config.restore_test_enabled = true;
     world->members[number == 2 ? 2 : 1].dead = true; /* so that it is known who ships */
     world_run(world, 10 * SECOND, SECOND);
     for (int i = 0; i < 100; i++) {
@@ -284,7 +284,7 @@ static void test_each_snapshot_or_so_often_as_is_said(void **state)
     step(drills);
     assert_int_equal(result_of(drills, ""), GOOD);
     assert_int_equal(sr_counter_read(&metrics(drills)->passed), 2);
-    drills->world->config.drill_every_ms = HOUR;
+    drills->world->config.restore_test_min_interval_ms = HOUR;
     ship_another(drills);
     step(drills);
     assert_int_equal(result_of(drills, ""), NOT_DRILLED);
@@ -306,7 +306,7 @@ static void test_a_clock_that_was_ahead_does_not_end_the_drills(void **state)
     ship_another(drills);
     step(drills);
     assert_int_equal(result_of(drills, ""), GOOD);
-    drills->world->config.drill_every_ms = HOUR;
+    drills->world->config.restore_test_min_interval_ms = HOUR;
     ship_another(drills);
     step(drills);
     assert_int_equal(result_of(drills, ""), NOT_DRILLED); /* the second one counts */
@@ -550,7 +550,7 @@ static void test_results_of_machines_elsewhere(void **state)
     char text[SR_RECOVERY_TEXT_CHARS_MAX];
     (void)state;
     sr_restore_tests_free(drills->restore_tests);
-    drills->world->config.drill = false;
+    drills->world->config.restore_test_enabled = false;
     (void)snprintf(drills->key_path, sizeof(drills->key_path), "%s/recovery.pub",
                    drills->world->dir);
     sr_recovery_public_format(&drills->world->recovery->public_half, text);

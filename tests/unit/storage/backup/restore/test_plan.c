@@ -496,7 +496,7 @@ static void test_what_could_not_be_removed_is_offered(void **state)
     (void)state;
     copy_all(world, &place);
     world->config.retention.last = 1;
-    world->config.retention.changes_days = 0;
+    world->config.retention.incremental_days = 0;
     ship_full(world);
     ship_full(world);
     copy_all(world, &place);
