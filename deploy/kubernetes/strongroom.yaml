@@ -64,13 +64,17 @@ data:
     admin:
       listen: 0.0.0.0:2381
       loopback_listen: 127.0.0.1:2382
-      open_probes: true
       tls:
         ca: /etc/strongroom/monitoring-ca.crt
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
+      unauthenticated_probes: true
     audit:
       enabled: true
+    auth:
+      password_min_classes: 3
+      password_min_length: 12
+      required: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -98,11 +102,9 @@ data:
         zone: c
       name: records
     data_dir: /var/lib/strongroom/data
-    encryption.master_key.file: /etc/strongroom/master.key
-    login:
-      password_classes: 3
-      password_length: 12
-      required: true
+    encryption:
+      master_key:
+        file: /etc/strongroom/master.key
     name: n1
     peer:
       listen: 0.0.0.0:2380
@@ -114,13 +116,17 @@ data:
     admin:
       listen: 0.0.0.0:2381
       loopback_listen: 127.0.0.1:2382
-      open_probes: true
       tls:
         ca: /etc/strongroom/monitoring-ca.crt
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
+      unauthenticated_probes: true
     audit:
       enabled: true
+    auth:
+      password_min_classes: 3
+      password_min_length: 12
+      required: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -148,11 +154,9 @@ data:
         zone: c
       name: records
     data_dir: /var/lib/strongroom/data
-    encryption.master_key.file: /etc/strongroom/master.key
-    login:
-      password_classes: 3
-      password_length: 12
-      required: true
+    encryption:
+      master_key:
+        file: /etc/strongroom/master.key
     name: n2
     peer:
       listen: 0.0.0.0:2380
@@ -164,13 +168,17 @@ data:
     admin:
       listen: 0.0.0.0:2381
       loopback_listen: 127.0.0.1:2382
-      open_probes: true
       tls:
         ca: /etc/strongroom/monitoring-ca.crt
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
+      unauthenticated_probes: true
     audit:
       enabled: true
+    auth:
+      password_min_classes: 3
+      password_min_length: 12
+      required: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -198,11 +206,9 @@ data:
         zone: c
       name: records
     data_dir: /var/lib/strongroom/data
-    encryption.master_key.file: /etc/strongroom/master.key
-    login:
-      password_classes: 3
-      password_length: 12
-      required: true
+    encryption:
+      master_key:
+        file: /etc/strongroom/master.key
     name: n3
     peer:
       listen: 0.0.0.0:2380
