@@ -180,7 +180,7 @@ struct sr_view {
     struct sr_read_ahead idx_ahead;
     bool has_leases; /* txn sees their tables */
     bool has_audit;  /* likewise */
-    int open_status; /* not SR_OK: opening failed, err says why, and reads return this */
+    int open_status; /* not SR_OK: opening failed with err; reads return this */
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */

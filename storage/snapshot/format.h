@@ -1,36 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The bytes of a snapshot. A chunk is one byte for its kind, then records up to its end. The
- * header, the trailer and each large record have a chunk of their own. Integers are big-endian.
- * Inside storage/ only.
+ * Defines the snapshot format. A chunk is one byte for its kind, followed by records. The header,
+ * the trailer, and each large record have their own chunk. Integers are big-endian. For use inside
+ * storage/ only.
  *
- *   'H' header   magic 8, format u32, compatible flags u32, incompatible flags u32, cluster u64;
- *                index u64, term u64, configuration index u64, revision u64, compact revision u64,
- *                state hash 32; first remembered request u64, their count u64;
- *                size u16 and configuration;
- *                the cluster record; with incompatible flag 1 also the backup catalogue: each as
- *                size u32 and packed record (empty: none), then its secret, if it has one;
- *                the clock of remembered requests
- *                (storage/mvcc/dedup/request_clock.h);
- *                with incompatible flag 4: leases ever granted u64, those that there are u64;
- *                with incompatible flag 64: base and head of the audit log, each number u64 and
- *                hash 32;
- *                with incompatible flag 256: epoch u32 and rows u32 of the subjects' keys
- *   'L' leases   see leases.h
- *   'S' subjects a piece of their keys (storage/erasure/subject_table.h); never in an archive
- *   'R' requests number u64, size u32 and record (storage/mvcc/dedup/request_record.h)
- *   'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
- *                `request`, after the last request
- *   'V' versions revision u64, size of the name u16, header 32 (storage/mvcc/lmdb/record.h), name,
- *                value; only those that a compaction to the compact revision would leave
- *   'T' trailer  requests u64, versions u64, bytes of the chunks before u64
+ *    'H' header   magic 8, format u32, compatible flags u32, incompatible flags u32, cluster u64;
+ *                 index u64, term u64, configuration index u64, revision u64,
+ *                 compact revision u64, state hash 32;
+ *                 first deduplication entry u64, their count u64; size u16 and configuration;
+ *                 the membership, and each other system record whose incompatible flag is set:
+ *                 size u32 and packed record (empty: none), then its secret, if it has one;
+ *                 the deduplication clock (storage/mvcc/dedup/request_clock.h);
+ *                 with incompatible flag 4: leases ever granted u64, current leases u64;
+ *                 with incompatible flag 64: base and head of the audit log, each number u64 and
+ *                 hash 32;
+ *                 with incompatible flag 256: epoch u32 and rows u32 of the subject keys
+ *    'L' leases   see leases.h
+ *    'S' subjects a chunk of their keys (storage/erasure/subject_table.h); never in a backup
+ *    'R' requests number u64, size u32 and record (storage/mvcc/dedup/request_record.h)
+ *    'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
+ *                 `request`, after the last request
+ *    'V' versions revision u64, name size u16, header 32 (storage/mvcc/lmdb/header.h), name,
+ *                 value; only those that a compaction to the compact revision would keep
+ *    'T' trailer  requests u64, versions u64, bytes of the preceding chunks u64
  *
- * The id of a snapshot is the beginning of the SHA-256 of its header, so two snapshots of the same
- * point have the same id.
+ * A snapshot's ID is a prefix of the SHA-256 of its header, so two snapshots of the same point have
+ * the same ID.
  *
- * All nodes cut chunks at the same places. A chunk ends before a record that would make it larger
- * than SR_SNAPSHOT_CHUNK_FILL. It also ends before a new revision once it is three quarters full,
- * so that many chunks end with a whole revision, and a writer can flush there.
+ * All nodes split chunks at the same positions: before a record that would exceed
+ * SR_SNAPSHOT_CHUNK_FILL, or before a new revision once the chunk is three quarters full. Many
+ * chunks therefore end on a revision boundary, where a writer can flush.
  */
 #ifndef SR_STORAGE_SNAPSHOT_FORMAT_H
 #define SR_STORAGE_SNAPSHOT_FORMAT_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The bytes of a stream of changes. As in a snapshot (storage/snapshot/format.h), a chunk is one
+ * Defines the incremental backup stream. As in a snapshot (storage/snapshot/format.h), a chunk is one
  * byte for its kind, then records up to its end. Versions, requests and trailer have the same
  * format as there. Integers are big-endian. Inside storage/ only.
  *
@@ -8,18 +8,18 @@
  *                since u64, until u64, index u64, term u64, compact revision u64,
  *                at point u8, state hash 32;
  *                with incompatible flag 64: the span of the audit entries here, the span of the
- *                whole log, size u32 and audit record. Then until may be since
- *   'L' leases   those granted at since or later, that there still are (leases.h); only with
+ *                entire log, size u32 and audit state. Then until may equal since
+ *   'L' leases   those granted at since or later that still exist (leases.h); only with
  *                incompatible flag 2
  *   'A' audit    the blocks of those entries
- *   'M' mark     revision u64, time u64: the store had the versions that follow, up to this
+ *   'M' marker   revision u64, time u64: the store had the versions that follow, up to this
  *                revision, at this time
  *   'V' versions all of them, of every revision after since and up to until
  *   'R' requests those that completed at a revision from since to until
  *   'T' trailer  requests u64, versions u64, bytes of the chunks before u64
  *
  * Requests at since are included because a request that changes nothing does not raise the
- * revision. It may have been answered at since, but after the previous backup was made.
+ * revision. It may have completed at since, but after the previous backup was made.
  */
 #ifndef SR_STORAGE_SNAPSHOT_INCREMENTAL_FORMAT_H
 #define SR_STORAGE_SNAPSHOT_INCREMENTAL_FORMAT_H

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The header of a version, in the clear: all that is known of it but name, revision and value.
+ * Encodes the plaintext header of a version: every field except its name, revision, and value.
  *
- *   long   create revision u64, version u64, lease u64, sub u32, value size u32 with the tombstone
- *          in the highest bit; big-endian
- *   short  varints: revision less create revision, twice the version plus the tombstone, lease.
- *          In the index, sub and value size (u32) follow. A record knows these: there a byte
- * follows with the size of the header, which is at the end.
+ *    long   create revision u64, version u64, lease u64, sub u32, value size u32 with the
+ *           tombstone in the highest bit; big-endian
+ *    short  varints: revision minus create revision, twice the version plus the tombstone, lease.
+ *           In the index, sub and value size (u32) follow. A record implies both, so there the
+ *           header comes last and is followed by one byte with its size.
  */
 #ifndef SR_STORAGE_MVCC_LMDB_HEADER_H
 #define SR_STORAGE_MVCC_LMDB_HEADER_H
@@ -14,7 +14,7 @@
 #include "storage/mvcc/mvcc.h"
 
 #define SR_HEADER_BYTES     32
-#define SR_ANY_HEADER_BYTES 40 /* room for each form */
+#define SR_ANY_HEADER_BYTES 40 /* fits either form */
 
 /* The long form, which snapshots and backups use. LMDB stores the short form. */
 void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How a version is stored in LMDB. The index has its sealed header (header.h). The log has its
- * record: the size of the encrypted name, that name, and, encrypted, value, header, and padding
- * up to a size class (storage/encryption/padding.h).
+ * Defines how a version is stored in LMDB. The index has its encrypted header (header.h). The log
+ * has its record: the size of the encrypted name, that name, and then the encrypted value, header,
+ * and padding up to a size class (storage/encryption/padding.h).
  *
  * The size of the name is one byte and counts cipher blocks. Integers are big-endian.
  *
- * The record of a long key has SR_LINKS_BIT in its first byte. Between the encrypted name and
- * the encrypted value, it has the number of the key's links (u8) and these (name_cipher.h).
+ * The record of a long key has SR_LINKS_BIT in its first byte. Between the encrypted name and the
+ * encrypted value, it has the number of the key's links (u8) and the links (name_cipher.h).
  */
 #ifndef SR_STORAGE_MVCC_LMDB_RECORD_H
 #define SR_STORAGE_MVCC_LMDB_RECORD_H

@@ -18,8 +18,8 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
 /* Cached field of the users' system record: whether authentication is enabled. */
 enum { SR_USERS_ENABLED };
 
-/* Apply thread: execute @command of a command with the date @wall_ms, which belongs to the entry
- * being applied. Fails only if the store fails. */
+/* Apply thread: executes @command, whose timestamp is @wall_ms, as part of the current entry. Fails
+ * only if the store fails. */
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
                    const Strongroom__AuthChange *command, uint64_t wall_ms,
                    enum sr_api_error *ret_error, struct sr_err *err);

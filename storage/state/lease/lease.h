@@ -8,9 +8,9 @@
 #include "proto/command.pb-c.h"
 #include "storage/state/kv/revision.h"
 
-/* Apply @command, which came in a log entry of @term. The keys of a lease that ends are deleted in
- * @change, in ascending order. Whoever is answered is told so in *@ret_error and @reply. Fails only
- * if the store does. */
+/* Applies @command from a log entry of @term, and reports the result in *@ret_error and @reply. The
+ * keys of a revoked or expired lease are deleted in @change, in ascending order. Fails only if the
+ * store does. */
 int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *command, uint64_t term,
                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
 
