@@ -1,8 +1,11 @@
 strongroom_library(sr_mvcc
-    SOURCES audit/audit_table.c compaction.c event.c events.c flush.c lmdb/header.c lmdb/index_buffer.c lmdb/index_check.c
-        lmdb/index_lookup.c lease/lease_keys.c lease/lease_table.c lease/leases.c lmdb/links.c lmdb/lmdb.c lmdb/lmdb_format.c memtable/memtable.c
-        memtable/memtable_arena.c memtable/memtable_leases.c memtable/memtable_log.c memtable/memtable_order.c meta.c lmdb/meta_values.c lmdb/table_digest.c
-        lmdb/pages.c lmdb/pages_live.c lmdb/pages_read.c lmdb/pages_walk.c system_record.c pin.c lmdb/read_ahead.c lmdb/record.c
-        dedup/request_clock.c dedup/request_ids.c dedup/request_record.c dedup/request_ring.c scan.c scan_lmdb.c scrub.c
-        erasure/hidden.c lmdb/encrypted_value.c sizes.c space.c state_hash.c store.c erasure/subject_file.c erasure/subject_value.c view.c writer.c
+    SOURCES audit/audit_table.c compaction.c event.c events.c flush.c lmdb/header.c
+        lmdb/index_buffer.c lmdb/index_check.c lmdb/index_lookup.c lease/lease_keys.c
+        lease/lease_table.c lease/leases.c lmdb/links.c lmdb/lmdb.c lmdb/lmdb_format.c
+        memtable/memtable.c memtable/memtable_arena.c memtable/memtable_leases.c meta.c
+        lmdb/meta_values.c lmdb/table_digest.c lmdb/pages.c lmdb/pages_live.c lmdb/pages_read.c
+        lmdb/pages_walk.c system_record.c pin.c lmdb/read_ahead.c lmdb/record.c
+        dedup/request_clock.c dedup/request_ids.c dedup/request_record.c dedup/request_ring.c scan.c
+        scrub.c erasure/hidden.c lmdb/encrypted_value.c space.c state_hash.c store.c
+        erasure/subject_file.c erasure/subject_value.c view.c writer.c
     LINK sr_audit sr_erasure PkgConfig::lmdb)

@@ -1,14 +1,235 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A scan merges ordered sources: the memtables of the view, newest first, and LMDB. Each source
- * offers its next key, with the newest version at or below the revision. If several offer the same
- * key, the first source wins, as an older source never has a newer version.
+ * Scans keys by merging ordered sources: the memtables of the view, newest first, and LMDB. Each
+ * source offers its next key, with the newest version at or below the revision. If several offer
+ * the same key, the first source wins, as an older source never has a newer version.
  */
 #include "base/alloc.h"
+
 #include "base/check.h"
 #include "base/secret.h"
 #include "storage/mvcc/erasure/hidden.h"
-#include "storage/mvcc/scan_lmdb.h"
+#include "storage/mvcc/lmdb/index_lookup.h"
+#include "storage/mvcc/lmdb/links.h"
+#include "storage/mvcc/lmdb/record.h"
+#include "storage/mvcc/store_internal.h"
+
+/* The LMDB source of a scan. For each name, in order, it finds the newest version at or below the
+ * revision, and skips names without one. To keep the scan interruptible among many such names, it
+ * occasionally returns one as if it were deleted. The cursor steps over a few older versions of a
+ * name, and seeks again when there are more. At a link it descends into the link's group, and
+ * afterward returns to the row after the link. */
+struct lmdb_scan {
+    struct sr_view *view;
+    MDB_cursor *cursor;
+    int64_t revision;
+    struct sr_idx_key position;    /* of the current version */
+    struct sr_buf links;           /* that lead to it */
+    uint8_t group[SR_GROUP_BYTES]; /* of the last of these, if there is one */
+    struct sr_buf name;
+    struct sr_version version;
+    bool hidden; /* the current name has no version at or below the revision */
+    bool valid;  /* name and version are set; otherwise the scan is at its end */
+};
+
+/* Entries stepped over one by one before the tree is searched again. */
+#define STEPS_MAX 4
+/* How many names without a visible version are skipped before one is returned. */
+#define HIDDEN_MAX 64
+
+/* Move the cursor to @key, as sr_index_lookup_seek does. */
+static int seek(struct lmdb_scan *scan, MDB_val *key, MDB_val *encrypted, int *ret_status)
+{
+    struct sr_version version;
+
+    return sr_index_lookup_seek(scan->view, scan->cursor, key, encrypted, &version, ret_status);
+}
+
+/* Authenticates the entry (@key, @encrypted) at the cursor and makes it the current one. */
+static int load_entry(struct lmdb_scan *scan, const MDB_val *key, const MDB_val *encrypted)
+{
+    struct sr_view *view = scan->view;
+
+    if (!sr_index_page_is_intact(view, key)) {
+        return sr_err_set(&view->err, SR_CORRUPT, "index: corrupt page");
+    }
+    int status = sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version,
+                                      &view->err);
+    if (status == SR_OK) {
+        scan->position.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
+        memcpy(scan->position.bytes, key->mv_data, scan->position.encrypted_name_size);
+    }
+    return status;
+}
+
+/* Decrypts the name at the current position, which the scan then returns. */
+static int decode_name(struct lmdb_scan *scan)
+{
+    int status = sr_name_decrypt(
+        scan->view->store->lmdb.codec, (struct sr_bytes){scan->links.data, scan->links.size},
+        (struct sr_bytes){scan->position.bytes, scan->position.encrypted_name_size}, &scan->name,
+        &scan->view->err);
+
+    scan->valid = status == SR_OK;
+    return status;
+}
+
+/* ---- Groups ---- */
+
+static void update_group(struct lmdb_scan *scan)
+{
+    if (scan->links.size > 0) {
+        sr_name_group(scan->view->store->lmdb.codec,
+                      scan->links.data + scan->links.size - SR_LINK_BYTES, scan->group);
+    }
+}
+
+static bool is_in_group(const struct lmdb_scan *scan)
+{
+    if (scan->links.size == 0) {
+        return !sr_name_is_grouped(scan->view->store->lmdb.codec, scan->position.bytes);
+    }
+    return scan->position.encrypted_name_size > SR_GROUP_BYTES &&
+           memcmp(scan->position.bytes, scan->group, SR_GROUP_BYTES) == 0;
+}
+
+/* Moves the current position from a link to the start of its group. */
+static void enter_group(struct lmdb_scan *scan)
+{
+    sr_buf_append(&scan->links, scan->position.bytes, SR_LINK_BYTES);
+    update_group(scan);
+    memcpy(scan->position.bytes, scan->group, SR_GROUP_BYTES);
+    scan->position.encrypted_name_size = SR_GROUP_BYTES;
+    sr_idx_key_set_first(&scan->position);
+}
+
+/* Moves the current position past the link of its group. */
+static void leave_group(struct lmdb_scan *scan)
+{
+    scan->links.size -= SR_LINK_BYTES;
+    memcpy(scan->position.bytes, scan->links.data + scan->links.size, SR_LINK_BYTES);
+    scan->position.encrypted_name_size = SR_LINK_BYTES;
+    sr_idx_key_set_last(&scan->position);
+    update_group(scan);
+}
+
+/* ---- The scan ---- */
+
+/* Find the first name with a visible version, starting with the entry (@key, @encrypted) at the
+ * cursor. @code and @status are the results of moving the cursor there. */
+static int find_visible(struct lmdb_scan *scan, int code, int status, MDB_val *key,
+                        MDB_val *encrypted)
+{
+    size_t hidden = 0;
+
+    scan->valid = false;
+    for (;;) {
+        if (status == SR_OK && code != MDB_NOTFOUND) {
+            status = code == 0 ? load_entry(scan, key, encrypted)
+                               : sr_lmdb_failed(code, "scan index", &scan->view->err);
+        }
+        if (status != SR_OK) {
+            return status;
+        }
+        bool is_too_new = false;
+        if (code == MDB_NOTFOUND || !is_in_group(scan)) {
+            if (scan->links.size == 0) {
+                return SR_OK;
+            }
+            leave_group(scan);
+        } else if (scan->version.mod_revision == SR_LINK_REVISION) {
+            enter_group(scan);
+        } else if (scan->version.mod_revision <= scan->revision) {
+            return decode_name(scan);
+        } else {
+            is_too_new = true;
+            sr_idx_key_set_revision(&scan->position, scan->revision);
+        }
+        *key = sr_idx_key_val(&scan->position);
+        code = seek(scan, key, encrypted, &status);
+        if (is_too_new && code == 0 && status == SR_OK && !sr_idx_key_same(&scan->position, key)) {
+            hidden += 1 + scan->links.size / SR_LINK_BYTES;
+        }
+        if (hidden >= HIDDEN_MAX) { /* return the name as if it had been deleted */
+            scan->version =
+                (struct sr_version){.mod_revision = scan->version.mod_revision, .tombstone = true};
+            scan->hidden = true;
+            return decode_name(scan);
+        }
+    }
+}
+
+/* Start @scan, which is zeroed, at the first name at or after @begin; with @above, after it. Errors
+ * are in view->err. */
+static int lmdb_scan_open(struct lmdb_scan *scan, struct sr_view *view, struct sr_bytes begin,
+                          bool above, int64_t revision)
+{
+    MDB_val key;
+    MDB_val encrypted;
+    int status;
+    int code;
+
+    scan->view = view;
+    scan->revision = revision;
+    scan->valid = false;
+    if (view->open_status != SR_OK) {
+        return view->open_status;
+    }
+    sr_lmdb_enter(&view->store->lmdb);
+    code = mdb_cursor_open(view->txn, view->store->lmdb.idx, &scan->cursor);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "open scan", &view->err);
+    }
+    /* No stored name is as long as this bound, so truncate it: the names after the bound are those
+     * after its first SR_KEY_BYTES_MAX bytes. */
+    if (begin.size > SR_KEY_BYTES_MAX) {
+        begin.size = SR_KEY_BYTES_MAX;
+        above = true;
+    }
+    scan->position.encrypted_name_size =
+        sr_name_encrypt_links(view->store->lmdb.codec, begin, &scan->links, scan->position.bytes);
+    update_group(scan);
+    if (above) {
+        sr_idx_key_set_last(&scan->position);
+    } else {
+        sr_idx_key_set_first(&scan->position);
+    }
+    key = sr_idx_key_val(&scan->position);
+    code = seek(scan, &key, &encrypted, &status);
+    return find_visible(scan, code, status, &key, &encrypted);
+}
+
+/* Move to the next name that has a version at or below the revision. */
+static int lmdb_scan_next(struct lmdb_scan *scan)
+{
+    MDB_val key;
+    MDB_val encrypted;
+    int status;
+    int code;
+
+    sr_lmdb_enter(&scan->view->store->lmdb);
+    for (int steps = 0; steps < STEPS_MAX && !scan->hidden; steps++) {
+        code = mdb_cursor_get(scan->cursor, &key, &encrypted, MDB_NEXT);
+        if (code != 0 || !sr_idx_key_same(&scan->position, &key)) {
+            return find_visible(scan, code, SR_OK, &key, &encrypted);
+        }
+    }
+    scan->hidden = false;
+    sr_idx_key_set_last(&scan->position);
+    key = sr_idx_key_val(&scan->position);
+    code = seek(scan, &key, &encrypted, &status);
+    return find_visible(scan, code, status, &key, &encrypted);
+}
+
+static void lmdb_scan_close(struct lmdb_scan *scan)
+{
+    if (scan->cursor != NULL) {
+        mdb_cursor_close(scan->cursor);
+    }
+    scan->cursor = NULL;
+    sr_buf_close(&scan->links);
+    sr_buf_wipe(&scan->name);
+}
 
 /* A memtable as a source. */
 struct table {
@@ -21,7 +242,7 @@ struct sr_scan {
     const struct sr_interval *interval;
     int64_t revision;
     struct table tables[SR_TABLES];
-    struct sr_lmdb_scan lmdb;
+    struct lmdb_scan lmdb;
     struct sr_bytes key; /* the key returned last, which the next call passes; in key_bytes */
     bool started;
     struct sr_buf key_bytes;
@@ -76,7 +297,7 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
             table->entry = sr_memtable_next(&table->cursor, scan->revision);
         }
     }
-    status = sr_lmdb_scan_open(&scan->lmdb, view, begin, above, scan->revision);
+    status = lmdb_scan_open(&scan->lmdb, view, begin, above, scan->revision);
     if (status != SR_OK) {
         sr_scan_close(scan);
         return sr_view_failed(view, err);
@@ -88,7 +309,7 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
 /* Move each source past the key that was returned last. */
 static int advance_sources(struct sr_scan *scan)
 {
-    struct sr_lmdb_scan *lmdb = &scan->lmdb;
+    struct lmdb_scan *lmdb = &scan->lmdb;
 
     for (int i = 0; i < SR_TABLES; i++) {
         struct table *table = &scan->tables[i];
@@ -98,7 +319,7 @@ static int advance_sources(struct sr_scan *scan)
     }
     if (lmdb->valid &&
         sr_bytes_equal((struct sr_bytes){lmdb->name.data, lmdb->name.size}, scan->key)) {
-        return sr_lmdb_scan_next(lmdb);
+        return lmdb_scan_next(lmdb);
     }
     return SR_OK;
 }
@@ -183,7 +404,7 @@ void sr_scan_close(struct sr_scan *scan)
     if (scan == NULL) {
         return;
     }
-    sr_lmdb_scan_close(&scan->lmdb);
+    lmdb_scan_close(&scan->lmdb);
     sr_buf_wipe(&scan->key_bytes);
     sr_secret_wipe(scan, sizeof(*scan));
     sr_free(scan);

@@ -236,8 +236,6 @@ int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err);
 bool sr_store_measure_disk(struct sr_store *store);
 /* Refresh has_space and the gauges of the database. */
 void sr_store_refresh(struct sr_store *store);
-/* sizes.c: only the gauges. */
-void sr_store_refresh_sizes(struct sr_store *store);
 
 /* compaction.c */
 bool sr_compaction_is_pending(const struct sr_compaction *compaction);

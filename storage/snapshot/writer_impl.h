@@ -46,10 +46,4 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
 int sr_snapshot_writer_check_count(const struct sr_snapshot_writer *writer, uint64_t versions,
                                    struct sr_err *err);
 
-/* ---- writer_open.c ---- */
-
-/* Check @chunk, the header of the snapshot, and keep it as the writer's point. */
-int sr_snapshot_writer_use_header(struct sr_snapshot_writer *writer, struct sr_bytes chunk,
-                                  struct sr_err *err);
-
 #endif

@@ -1,11 +1,12 @@
 strongroom_library(sr_state
-    SOURCES auth/access.c auth/access_check.c apply.c audit/audit_apply.c audit/audit_offline.c audit/audit_state.c audit/audit_sign.c
-        backup/catalog_entries.c backup/backup_command.c backup/catalog_builder.c
-        backup/catalog.c backup/backup_secret.c backup/catalog_query.c backup/backup_window.c cluster/cluster_alarms.c
-        cluster/cluster_response.c cluster/cluster_command.c cluster/membership_check.c cluster/membership_builder.c cluster/membership.c
-        kv/compare.c entry.c execute.c watch/events.c auth/key_ranges.c lease/lease.c lease/lease_access.c lease/lease_read.c open.c
-        system_records.c kv/range.c kv/range_sort.c kv/response.c kv/revision.c kv/revision_times.c auth/sessions_command.c kv/txn.c kv/txn_path.c
-        kv/txn_read.c auth/users_command.c auth/users_lists.c auth/users_state.c
-        erasure/erasure_command.c erasure/erasure_legacy.c erasure/erasure_state.c erasure/erasure_request.c
+    SOURCES auth/access.c auth/access_check.c apply.c audit/audit_apply.c audit/audit_offline.c
+        audit/audit_state.c audit/audit_sign.c backup/backup_command.c backup/catalog.c
+        backup/backup_secret.c backup/catalog_query.c backup/backup_window.c
+        cluster/cluster_response.c cluster/cluster_command.c cluster/membership_check.c
+        cluster/membership.c kv/compare.c entry.c execute.c watch/events.c auth/key_ranges.c
+        lease/lease.c lease/lease_access.c lease/lease_read.c open.c system_records.c kv/range.c
+        kv/range_sort.c kv/response.c kv/revision.c kv/revision_times.c auth/sessions_command.c
+        kv/txn.c kv/txn_path.c kv/txn_read.c auth/users_command.c auth/users_lists.c
+        auth/users_state.c erasure/erasure_command.c erasure/erasure_state.c
         erasure/subject_result.c erasure/subject_command.c
     LINK sr_mvcc sr_raftlog sr_proto)

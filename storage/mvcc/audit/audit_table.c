@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
-#include "storage/mvcc/memtable/memtable_impl.h"
+#include "storage/mvcc/memtable/memtable.h"
 #include "storage/mvcc/store_internal.h"
 
 #define NAME "audit"
@@ -30,7 +30,7 @@ void sr_audit_append(struct sr_store *store, const struct sr_audit_block *block)
 {
     struct sr_memtable *active = store->active;
     size_t size = sizeof(struct sr_audit_row) + block->bytes.size;
-    struct sr_audit_row *row = sr_plain_alloc(&active->index->audit, size);
+    struct sr_audit_row *row = sr_plain_alloc(&active->audit_arena, size);
     sr_check(block->first == store->apply.audit.head.number + 1);
     atomic_init(&row->next, NULL);
     row->block = *block;

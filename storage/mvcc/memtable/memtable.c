@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the memtable's hash table and version lists. One writer adds entries while any thread
- * reads: the writer completes an entry and then stores the pointer to it (release), and readers
- * load that pointer (acquire).
+ * Indexes entries by key in a hash table, in key order in a tree, and by revision in a log. One
+ * writer adds entries while any thread reads: the writer completes an entry and then stores the
+ * pointer to it (release), and readers load that pointer (acquire).
  */
 #include "storage/mvcc/memtable/memtable.h"
 
+#include <pthread.h>
 #include <string.h>
 #include <sys/mman.h>
 
@@ -14,7 +15,323 @@
 #include "base/huge.h"
 #include "base/siphash.h"
 #include "storage/mvcc/memtable/memtable_arena.h"
-#include "storage/mvcc/memtable/memtable_impl.h"
+
+/* A distinct key. All its versions point to these bytes. */
+struct sr_memtable_slot {
+    struct sr_memtable_slot *next; /* in its bucket */
+    _Atomic(const struct sr_memtable_entry *) newest;
+    uint32_t hash;
+    uint32_t size;
+    uint8_t bytes[];
+};
+
+static inline struct sr_bytes slot_key(const struct sr_memtable_slot *slot)
+{
+    return (struct sr_bytes){slot->bytes, slot->size};
+}
+
+struct sr_memtable_index {
+    struct sr_plain_arena arena;  /* entries and slots */
+    struct sr_plain_arena values; /* separate, so that the others are close together */
+    struct sr_plain_arena nodes;  /* of the tree */
+    uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
+    _Atomic uint64_t *buckets;
+    struct sr_memtable_entry *log_last;
+    size_t log_size;
+    _Atomic(const struct sample *) newest_sample; /* the oldest one is at the first entry */
+    pthread_mutex_t tree_mutex;                   /* held for one root-to-leaf descent */
+    struct sr_memtable_node *root;                /* NULL: the table is empty */
+};
+
+/* The newest version of @slot at or below @revision; NULL if none. Any thread. */
+static const struct sr_memtable_entry *slot_at(const struct sr_memtable_slot *slot,
+                                               int64_t revision)
+{
+    const struct sr_memtable_entry *entry =
+        slot == NULL ? NULL : atomic_load_explicit(&slot->newest, memory_order_acquire);
+
+    while (entry != NULL && entry->version.mod_revision > revision) {
+        bool jumps = entry->jump != NULL && entry->jump->version.mod_revision > revision;
+        entry = jumps ? entry->jump : entry->older;
+    }
+    return entry;
+}
+
+/* ---- The log: entries in the order in which they were added, for the flush and watchers ---- */
+
+/* Entries between samples, which let readers seek in the log. */
+#define SAMPLE_INTERVAL 16
+
+/* A position in the log. */
+struct sample {
+    const struct sample *previous;
+    struct sr_memtable_entry *entry;
+};
+
+static void add_sample(struct sr_memtable_index *index, struct sr_memtable_entry *entry)
+{
+    struct sample *sample = sr_plain_alloc(&index->arena, sizeof(*sample));
+
+    sample->previous = atomic_load_explicit(&index->newest_sample, memory_order_relaxed);
+    sample->entry = entry;
+    atomic_store_explicit(&index->newest_sample, sample, memory_order_release);
+}
+
+/* Whether @entry comes before (@revision, @sub). */
+static bool is_before(const struct sr_memtable_entry *entry, int64_t revision, uint32_t sub)
+{
+    const struct sr_version *version = &entry->version;
+
+    return version->mod_revision < revision ||
+           (version->mod_revision == revision && version->sub < sub);
+}
+
+/* Link @entry, which must be complete and newer than all others, to the end of the log. */
+static void log_append(struct sr_memtable_index *index, struct sr_memtable_entry *entry)
+{
+    struct sr_memtable_entry *last = index->log_last;
+
+    if (last != NULL) {
+        sr_check(is_before(last, entry->version.mod_revision, entry->version.sub));
+        atomic_store_explicit(&last->log_next, entry, memory_order_release);
+    }
+    index->log_last = entry;
+    if (index->log_size++ % SAMPLE_INTERVAL == 0) {
+        add_sample(index, entry);
+    }
+}
+
+const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtable,
+                                                int64_t revision, uint32_t sub)
+{
+    const struct sample *sample =
+        atomic_load_explicit(&memtable->index->newest_sample, memory_order_acquire);
+    const struct sr_memtable_entry *entry;
+
+    if (sample == NULL) {
+        return NULL;
+    }
+    while (sample->previous != NULL && !is_before(sample->entry, revision, sub)) {
+        sample = sample->previous;
+    }
+    for (entry = sample->entry; entry != NULL && is_before(entry, revision, sub);) {
+        entry = sr_memtable_log_next(entry);
+    }
+    return entry;
+}
+
+/* ---- The tree ---- */
+
+/* An insert-only B+ tree. To avoid a cache miss per comparison, a node stores eight bytes of each
+ * key: the first that can differ within that node (Graefe, Modern B-Tree Techniques, 3.4 and 3.5).
+ */
+#define FANOUT     SR_MEMTABLE_CURSOR_KEYS
+#define LINE_BYTES 64
+
+struct sr_memtable_node {
+    uint32_t count;
+    uint32_t shared; /* length of the prefix common to low, high, and all keys between */
+    bool is_leaf;
+    const struct sr_memtable_slot *low;  /* all keys that belong here are at or above it, ... */
+    const struct sr_memtable_slot *high; /* ... and below this one; NULL: there is no bound */
+    const struct sr_memtable_node *next; /* on its level */
+    uint64_t heads[FANOUT];              /* of the keys, after the shared prefix */
+    const struct sr_memtable_slot *keys[FANOUT]; /* above the leaves: each child's low */
+    struct sr_memtable_node *children[];         /* a leaf has none */
+};
+
+static const struct sr_memtable_slot lowest; /* the empty key */
+
+/* Eight bytes of @key from @at on, padded with zeros. Of two keys that agree before @at, the one
+ * with the smaller head is smaller. */
+static uint64_t head_of(struct sr_bytes key, size_t at)
+{
+    uint64_t head = 0;
+
+    if (at + 8 <= key.size) {
+        return sr_get_u64(key.data + at);
+    }
+    for (size_t i = at; i < key.size; i++) {
+        head |= (uint64_t)key.data[i] << (56 - 8 * (i - at));
+    }
+    return head;
+}
+
+/* How many keys of @node are below @key. With @or_equal, @key itself counts too. */
+static size_t rank_of(const struct sr_memtable_node *node, struct sr_bytes key, bool or_equal)
+{
+    uint64_t head = head_of(key, node->shared);
+    size_t low = 0;
+    size_t high = 0;
+
+    for (size_t i = 0; i < node->count; i++) {
+        low += node->heads[i] < head;
+        high += node->heads[i] <= head;
+    }
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = sr_bytes_compare(slot_key(node->keys[middle]), key);
+        if (order < 0 || (order == 0 && or_equal)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Returns the child of @node where @key belongs, and prefetches all of it. */
+static struct sr_memtable_node *child_for(const struct sr_memtable_node *node, struct sr_bytes key)
+{
+    struct sr_memtable_node *child = node->children[rank_of(node, key, true) - 1];
+
+    for (size_t at = 0; at < sizeof(*child); at += LINE_BYTES) {
+        __builtin_prefetch((const uint8_t *)child + at);
+    }
+    return child;
+}
+
+/* ---- The writer ---- */
+
+static struct sr_memtable_node *node_new(struct sr_memtable_index *index, bool is_leaf)
+{
+    size_t children = is_leaf ? 0 : FANOUT * sizeof(struct sr_memtable_node *);
+    struct sr_memtable_node *node = sr_plain_alloc(&index->nodes, sizeof(*node) + children);
+
+    node->is_leaf = is_leaf;
+    node->low = &lowest;
+    return node;
+}
+
+/* Adds @slot to @node, which is not full. @child is NULL for a leaf. */
+static void insert(struct sr_memtable_node *node, const struct sr_memtable_slot *slot,
+                   struct sr_memtable_node *child)
+{
+    size_t at = rank_of(node, slot_key(slot), false);
+    size_t tail_count = node->count++ - at;
+
+    sr_check(node->count <= FANOUT && node->is_leaf == (child == NULL));
+    memmove(&node->heads[at + 1], &node->heads[at], tail_count * sizeof(uint64_t));
+    memmove(&node->keys[at + 1], &node->keys[at], tail_count * sizeof(void *));
+    node->heads[at] = head_of(slot_key(slot), node->shared);
+    node->keys[at] = slot;
+    if (child != NULL) {
+        memmove(&node->children[at + 1], &node->children[at], tail_count * sizeof(void *));
+        node->children[at] = child;
+    }
+}
+
+/* Extends the shared prefix after the bounds of @node have narrowed, and updates the heads. */
+static void narrow(struct sr_memtable_node *node)
+{
+    const struct sr_memtable_slot *low = node->low;
+    const struct sr_memtable_slot *high = node->high;
+    uint32_t before = node->shared;
+
+    while (high != NULL && node->shared < low->size && node->shared < high->size &&
+           low->bytes[node->shared] == high->bytes[node->shared]) {
+        node->shared++;
+    }
+    for (size_t i = 0; node->shared > before && i < node->count; i++) {
+        node->heads[i] = head_of(slot_key(node->keys[i]), node->shared);
+    }
+}
+
+/* Move the upper half of @left, which is full, to a new child of @parent. */
+static void split(struct sr_memtable_index *index, struct sr_memtable_node *parent,
+                  struct sr_memtable_node *left)
+{
+    enum { HALF = FANOUT / 2 };
+    struct sr_memtable_node *right = node_new(index, left->is_leaf);
+
+    memcpy(right->heads, &left->heads[HALF], HALF * sizeof(uint64_t));
+    memcpy(right->keys, &left->keys[HALF], HALF * sizeof(void *));
+    if (!left->is_leaf) {
+        memcpy(right->children, &left->children[HALF], HALF * sizeof(void *));
+    }
+    right->count = left->count = HALF;
+    right->shared = left->shared;
+    right->high = left->high;
+    right->low = left->high = right->keys[0];
+    right->next = left->next;
+    left->next = right;
+    narrow(left);
+    narrow(right);
+    insert(parent, right->low, right);
+}
+
+/* Add @slot to the tree. It is complete, and its key is new. Full nodes are split on the way down,
+ * so that a parent is never full. */
+static void tree_insert(struct sr_memtable_index *index, const struct sr_memtable_slot *slot)
+{
+    pthread_mutex_lock(&index->tree_mutex);
+    struct sr_memtable_node *node = index->root != NULL ? index->root : node_new(index, true);
+    if (node->count == FANOUT) {
+        struct sr_memtable_node *root = node_new(index, false);
+        insert(root, &lowest, node);
+        node = root;
+    }
+    index->root = node;
+    while (!node->is_leaf) {
+        struct sr_memtable_node *child = child_for(node, slot_key(slot));
+        if (child->count == FANOUT) {
+            split(index, node, child);
+        } else {
+            node = child;
+        }
+    }
+    insert(node, slot, NULL);
+    pthread_mutex_unlock(&index->tree_mutex);
+}
+
+/* ---- Readers ---- */
+
+void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtable *memtable,
+                      struct sr_bytes key, bool above)
+{
+    struct sr_memtable_index *index = memtable->index;
+
+    cursor->memtable = memtable;
+    cursor->at = cursor->count = 0;
+    pthread_mutex_lock(&index->tree_mutex);
+    const struct sr_memtable_node *node = index->root;
+    while (node != NULL && !node->is_leaf) {
+        node = child_for(node, key);
+    }
+    size_t at = node == NULL ? 0 : rank_of(node, key, above);
+    if (node != NULL && at == node->count) {
+        node = node->next;
+        at = 0;
+    }
+    for (; node != NULL && at < node->count; at++) {
+        cursor->keys[cursor->count++] = node->keys[at];
+    }
+    pthread_mutex_unlock(&index->tree_mutex);
+}
+
+const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *cursor,
+                                                 int64_t revision)
+{
+    const struct sr_memtable_entry *entry = NULL;
+
+    while (entry == NULL && cursor->count > 0) {
+        if (cursor->at == cursor->count) {
+            sr_memtable_seek(cursor, cursor->memtable, slot_key(cursor->keys[cursor->count - 1]),
+                             true);
+            continue;
+        }
+        if (cursor->at + 1 < cursor->count) {
+            sr_memtable_prefetch(atomic_load(&cursor->keys[cursor->at + 1]->newest));
+        }
+        if (cursor->at + 4 < cursor->count) {
+            __builtin_prefetch(cursor->keys[cursor->at + 4]);
+        }
+        entry = slot_at(cursor->keys[cursor->at++], revision);
+    }
+    return entry;
+}
+
+/* ---- The memtable ---- */
 
 #define BUCKETS      ((size_t)262144)
 #define BUCKET_BYTES (BUCKETS * sizeof(uint64_t))
@@ -52,7 +369,7 @@ void sr_memtable_unref(struct sr_memtable *memtable)
     }
     sr_plain_close(&memtable->index->arena);
     sr_plain_close(&memtable->index->values);
-    sr_plain_close(&memtable->index->audit);
+    sr_plain_close(&memtable->audit_arena);
     sr_plain_close(&memtable->by_lease.arena);
     sr_plain_close(&memtable->index->nodes);
     if (atomic_load(&memtable->entries) < REUSED_ENTRIES_MIN) {
@@ -96,8 +413,7 @@ static struct sr_memtable_slot *slot_find(const struct sr_memtable_index *index,
 {
     struct sr_memtable_slot *slot = candidate(index, hash);
 
-    while (slot != NULL &&
-           (slot->hash != hash || !sr_bytes_equal(sr_memtable_slot_key(slot), key))) {
+    while (slot != NULL && (slot->hash != hash || !sr_bytes_equal(slot_key(slot), key))) {
         slot = slot->next;
     }
     return slot;
@@ -167,19 +483,6 @@ static void link_older(struct sr_memtable_entry *entry, const struct sr_memtable
     entry->jump_length = joins ? 2 * older->jump_length + 1 : 1;
 }
 
-const struct sr_memtable_entry *sr_memtable_slot_at(const struct sr_memtable_slot *slot,
-                                                    int64_t revision)
-{
-    const struct sr_memtable_entry *entry =
-        slot == NULL ? NULL : atomic_load_explicit(&slot->newest, memory_order_acquire);
-
-    while (entry != NULL && entry->version.mod_revision > revision) {
-        bool jumps = entry->jump != NULL && entry->jump->version.mod_revision > revision;
-        entry = jumps ? entry->jump : entry->older;
-    }
-    return entry;
-}
-
 /* ---- Adding ---- */
 
 /* Makes @entry, whose version and value are set, visible to readers. */
@@ -200,7 +503,7 @@ static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entr
     atomic_store_explicit(&slot->newest, entry, memory_order_release);
     if (is_new) {
         slot_publish(index, slot);
-        sr_memtable_order(index, slot);
+        tree_insert(index, slot);
     }
     size_t entries = atomic_load_explicit(&memtable->entries, memory_order_relaxed);
     atomic_store_explicit(&memtable->entries, entries + 1, memory_order_relaxed);
@@ -223,7 +526,7 @@ void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct s
         entry->value = memcpy(sr_plain_alloc(&index->values, value.size), value.data, value.size);
     }
     publish(memtable, entry, key, hash_of(memtable, key));
-    sr_memtable_log_append(index, entry);
+    log_append(index, entry);
     if (version->lease != 0) {
         sr_memtable_leases_add(&memtable->by_lease, entry);
     }
@@ -273,7 +576,7 @@ void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memta
 const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtable,
                                                 struct sr_bytes key, int64_t revision)
 {
-    return sr_memtable_slot_at(slot_find(memtable->index, key, hash_of(memtable, key)), revision);
+    return slot_at(slot_find(memtable->index, key, hash_of(memtable, key)), revision);
 }
 
 /* Under light write load, tables are empty and their buckets are not in the CPU cache. */
@@ -299,7 +602,7 @@ const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tabl
     }
     for (size_t i = first; entry == NULL && i < count; i++) {
         if (has_entries(tables[i])) {
-            entry = sr_memtable_slot_at(slot_find(tables[i]->index, key, hash), revision);
+            entry = slot_at(slot_find(tables[i]->index, key, hash), revision);
         }
     }
     return entry;

@@ -66,6 +66,7 @@ struct sr_memtable {
     /* Blocks of the audit log, oldest first (audit_table.c). Readers follow the links. */
     _Atomic(struct sr_audit_row *) audit;
     struct sr_audit_row *audit_last;
+    struct sr_plain_arena audit_arena;
     size_t audit_bytes; /* counted likewise */
 
     struct sr_state state;                                      /* set by the freeze */

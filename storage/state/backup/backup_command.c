@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies commands for claims and the backups made under them. A claim is one member's exclusive
+ * Applies commands to the backup catalog. A claim is one member's exclusive
  * right to upload backups of one kind to one target.
  *
  *    claim ──► claimed ──renew──► claimed ──complete──► chain, entry    fail ──► chain
@@ -11,12 +11,294 @@
  */
 #include "storage/state/backup/backup_command.h"
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/api_error.h"
+#include "proto/backup.pb-c.h"
+#include "proto/limits.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
-#include "storage/state/backup/catalog_builder.h"
+
+/* The next catalog. It points into the current one and the command, copies only what changes, and
+ * lives until it is packed. Its lists are sorted by target, then by kind or sequence. */
+struct catalog_builder {
+    Strongroom__BackupCatalog catalog;
+    Strongroom__BackupClaim *claims[SR_BACKUP_CHAINS_MAX];
+    Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
+    Strongroom__BackupEntry *entries[SR_BACKUP_ENTRIES_MAX];
+    Strongroom__BackupClaim claim; /* the new version of the claim, chain or entry that changes */
+    Strongroom__BackupChain chain;
+    Strongroom__BackupEntry entry;
+    char reason[SR_BACKUP_REASON_BYTES_MAX + 1];
+    bool changed;
+};
+
+/* @catalog must outlive @builder, and be within its bounds. */
+static void builder_init(struct catalog_builder *builder, const Strongroom__BackupCatalog *catalog)
+{
+    sr_check(sr_backup_catalog_is_valid(catalog));
+    builder->catalog = *catalog;
+    builder->catalog.claim = builder->claims;
+    builder->catalog.chain = builder->chains;
+    builder->catalog.entry = builder->entries;
+    for (size_t i = 0; i < catalog->n_claim; i++) {
+        builder->claims[i] = catalog->claim[i];
+    }
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        builder->chains[i] = catalog->chain[i];
+    }
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        builder->entries[i] = catalog->entry[i];
+    }
+    builder->changed = false;
+}
+
+/* Copies @reason, truncated at a character boundary if it is too long. */
+static char *copy_reason(struct catalog_builder *builder, const char *reason)
+{
+    size_t size = strnlen(reason, sizeof(builder->reason));
+    if (size > SR_BACKUP_REASON_BYTES_MAX) {
+        size = SR_BACKUP_REASON_BYTES_MAX;
+        while (size > 0 && ((unsigned char)reason[size] & 0xc0u) == 0x80u) {
+            size--;
+        }
+    }
+    memcpy(builder->reason, reason, size);
+    builder->reason[size] = 0;
+    return builder->reason;
+}
+
+/* The position of a claim, chain or entry, or the position where it would be inserted. */
+static size_t claim_position(const struct catalog_builder *builder, const char *target,
+                             uint32_t kind)
+{
+    size_t at = 0;
+    while (at < builder->catalog.n_claim &&
+           sr_backup_compare(builder->claims[at]->target, builder->claims[at]->kind, target, kind) <
+               0) {
+        at++;
+    }
+    return at;
+}
+
+static size_t chain_position(const struct catalog_builder *builder, const char *target,
+                             uint32_t kind)
+{
+    size_t at = 0;
+    while (at < builder->catalog.n_chain &&
+           sr_backup_compare(builder->chains[at]->target, builder->chains[at]->kind, target, kind) <
+               0) {
+        at++;
+    }
+    return at;
+}
+
+static bool has_chain(const struct catalog_builder *builder, size_t at, const char *target,
+                      uint32_t kind)
+{
+    return at < builder->catalog.n_chain &&
+           sr_backup_compare(builder->chains[at]->target, builder->chains[at]->kind, target,
+                             kind) == 0;
+}
+
+/* Copies the chain of @target and @kind to builder->chain for editing. Returns false if absent. */
+static bool edit_chain(struct catalog_builder *builder, const char *target, uint32_t kind)
+{
+    size_t at = chain_position(builder, target, kind);
+    if (!has_chain(builder, at, target, kind)) {
+        return false;
+    }
+    builder->chain = *builder->chains[at];
+    builder->chains[at] = &builder->chain;
+    return true;
+}
+
+static size_t entry_position(const struct catalog_builder *builder, const char *target,
+                             uint64_t sequence)
+{
+    size_t at = 0;
+    while (at < builder->catalog.n_entry) {
+        int order = strcmp(builder->entries[at]->target, target);
+        if (order > 0 || (order == 0 && builder->entries[at]->sequence >= sequence)) {
+            break;
+        }
+        at++;
+    }
+    return at;
+}
+
+/* ---- Entries ---- */
+
+/* Returns the sequence of the newest tested full backup of @target, which must be kept for disaster
+ * recovery; 0 if there is none. */
+static uint64_t last_tested(const struct catalog_builder *builder, const char *target)
+{
+    uint64_t sequence = 0;
+    for (size_t i = 0; i < builder->catalog.n_entry; i++) {
+        if (builder->entries[i]->test_passed && strcmp(builder->entries[i]->target, target) == 0) {
+            sequence = builder->entries[i]->sequence; /* they are in order */
+        }
+    }
+    return sequence;
+}
+
+static bool is_listed(const Strongroom__BackupPrune *prune, uint64_t sequence)
+{
+    for (size_t i = 0; i < prune->n_sequence; i++) {
+        if (prune->sequence[i] == sequence) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void prune_entries(struct catalog_builder *builder, const Strongroom__BackupPrune *prune)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < builder->catalog.n_entry; i++) {
+        if (strcmp(builder->entries[i]->target, prune->target) == 0 &&
+            is_listed(prune, builder->entries[i]->sequence)) {
+            builder->changed = true;
+        } else {
+            builder->entries[kept++] = builder->entries[i];
+        }
+    }
+    builder->catalog.n_entry = kept;
+}
+
+static uint64_t saturating_sub(uint64_t from, uint64_t by)
+{
+    return from > by ? from - by : 0;
+}
+
+static void prune_incrementals(struct catalog_builder *builder,
+                               const Strongroom__BackupPrune *prune)
+{
+    Strongroom__BackupChain *chain = &builder->chain;
+    if (!edit_chain(builder, prune->target, SR_ARCHIVE_INCREMENTAL) ||
+        chain->oldest_sequence == 0 || prune->incremental_before <= chain->oldest_sequence) {
+        return;
+    }
+    if (prune->incremental_before > chain->last_sequence) {
+        chain->oldest_sequence = 0; /* none is left */
+        chain->objects = 0;
+        chain->bytes = 0;
+    } else {
+        chain->oldest_sequence = prune->incremental_before;
+        chain->objects = saturating_sub(chain->objects, prune->incremental_objects);
+        chain->bytes = saturating_sub(chain->bytes, prune->incremental_bytes);
+    }
+    if (chain->since_revision != 0 && prune->incremental_until > chain->since_revision) {
+        chain->since_revision = prune->incremental_until;
+    }
+    builder->changed = true;
+}
+
+static enum sr_api_error apply_prune(struct catalog_builder *builder,
+                                     const Strongroom__BackupPrune *prune)
+{
+    uint64_t tested = last_tested(builder, prune->target);
+    if (tested != 0 && is_listed(prune, tested)) {
+        return SR_API_BACKUP_INVALID;
+    }
+    prune_entries(builder, prune);
+    if (prune->incremental_before > 0) {
+        prune_incrementals(builder, prune);
+    }
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_test_result(struct catalog_builder *builder,
+                                           const Strongroom__BackupRestoreTest *tested)
+{
+    size_t at = entry_position(builder, tested->target, tested->sequence);
+    if (at == builder->catalog.n_entry ||
+        strcmp(builder->entries[at]->target, tested->target) != 0 ||
+        builder->entries[at]->sequence != tested->sequence ||
+        builder->entries[at]->archive_id.len != tested->archive_id.len ||
+        memcmp(builder->entries[at]->archive_id.data, tested->archive_id.data,
+               tested->archive_id.len) != 0) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    if (tested->now_ms == 0 || tested->success != (tested->reason[0] == 0)) {
+        return SR_API_BACKUP_INVALID;
+    }
+    builder->entry = *builder->entries[at];
+    builder->entries[at] = &builder->entry;
+    builder->entry.tested_ms = tested->now_ms;
+    builder->entry.test_duration_ms = tested->duration_ms;
+    builder->entry.test_passed = tested->success;
+    builder->entry.test_failure = copy_reason(builder, tested->reason);
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_missing(struct catalog_builder *builder,
+                                       const Strongroom__BackupMissing *missing)
+{
+    if (missing->sequence == 0) {
+        Strongroom__BackupChain *chain = &builder->chain;
+        if (!edit_chain(builder, missing->target, SR_ARCHIVE_INCREMENTAL)) {
+            return SR_API_BACKUP_NOT_FOUND;
+        }
+        builder->changed = missing->incremental_until > chain->since_revision;
+        chain->since_revision =
+            builder->changed ? missing->incremental_until : chain->since_revision;
+        return SR_API_NONE;
+    }
+    size_t at = entry_position(builder, missing->target, missing->sequence);
+    if (at == builder->catalog.n_entry ||
+        strcmp(builder->entries[at]->target, missing->target) != 0 ||
+        builder->entries[at]->sequence != missing->sequence) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    if ((builder->entries[at]->missing_ms != 0) != (missing->now_ms != 0)) {
+        builder->entry = *builder->entries[at];
+        builder->entry.missing_ms = missing->now_ms;
+        builder->entries[at] = &builder->entry;
+        builder->changed = true;
+    }
+    return SR_API_NONE;
+}
+
+/* The sequence numbers of a removed target are never reused, since its objects may still exist. */
+static enum sr_api_error apply_remove_target(struct catalog_builder *builder,
+                                             const Strongroom__BackupRemoveTarget *removal)
+{
+    Strongroom__BackupCatalog *catalog = &builder->catalog;
+    size_t claims = 0;
+    size_t chains = 0;
+    size_t entries = 0;
+    for (size_t i = 0; i < catalog->n_claim; i++) {
+        if (strcmp(builder->claims[i]->target, removal->target) != 0) {
+            builder->claims[claims++] = builder->claims[i];
+        }
+    }
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = builder->chains[i];
+        if (strcmp(chain->target, removal->target) != 0) {
+            builder->chains[chains++] = builder->chains[i];
+        } else if (chain->claimed_sequence > catalog->removed_sequence) {
+            catalog->removed_sequence = chain->claimed_sequence;
+        }
+    }
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        if (strcmp(builder->entries[i]->target, removal->target) != 0) {
+            builder->entries[entries++] = builder->entries[i];
+        }
+    }
+    if (chains == catalog->n_chain) { /* every claim and entry has a chain */
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    catalog->n_claim = claims;
+    catalog->n_chain = chains;
+    catalog->n_entry = entries;
+    builder->changed = true;
+    return SR_API_NONE;
+}
 
 /* ---- Validation ---- */
 
@@ -44,7 +326,7 @@ static char *empty_string(void)
 
 /* ---- Finding, editing ---- */
 
-static size_t find_claim(const struct sr_catalog_builder *builder, uint64_t number)
+static size_t find_claim(const struct catalog_builder *builder, uint64_t number)
 {
     size_t at = 0;
     while (at < builder->catalog.n_claim && builder->claims[at]->number != number) {
@@ -53,13 +335,13 @@ static size_t find_claim(const struct sr_catalog_builder *builder, uint64_t numb
     return at;
 }
 
-static void edit_claim(struct sr_catalog_builder *builder, size_t at)
+static void edit_claim(struct catalog_builder *builder, size_t at)
 {
     builder->claim = *builder->claims[at];
     builder->claims[at] = &builder->claim;
 }
 
-static void drop_claim(struct sr_catalog_builder *builder, size_t at)
+static void drop_claim(struct catalog_builder *builder, size_t at)
 {
     builder->catalog.n_claim--;
     memmove(&builder->claims[at], &builder->claims[at + 1],
@@ -67,7 +349,7 @@ static void drop_claim(struct sr_catalog_builder *builder, size_t at)
 }
 
 /* Whether adding @target would exceed the catalog's target limit. */
-static bool exceeds_target_limit(const struct sr_catalog_builder *builder, const char *target)
+static bool exceeds_target_limit(const struct catalog_builder *builder, const char *target)
 {
     size_t targets = 0;
     for (size_t i = 0; i < builder->catalog.n_chain; i++) {
@@ -80,9 +362,9 @@ static bool exceeds_target_limit(const struct sr_catalog_builder *builder, const
     return targets >= SR_BACKUP_TARGETS_MAX;
 }
 
-static void add_chain(struct sr_catalog_builder *builder, char *target, uint32_t kind)
+static void add_chain(struct catalog_builder *builder, char *target, uint32_t kind)
 {
-    size_t at = sr_backup_chain_position(builder, target, kind);
+    size_t at = chain_position(builder, target, kind);
     sr_check(builder->catalog.n_chain < SR_BACKUP_CHAINS_MAX);
     memmove(&builder->chains[at + 1], &builder->chains[at],
             (builder->catalog.n_chain - at) * sizeof(builder->chains[0]));
@@ -96,14 +378,14 @@ static void add_chain(struct sr_catalog_builder *builder, char *target, uint32_t
 
 /* ---- Claims ---- */
 
-static void record_failure(struct sr_catalog_builder *builder, uint64_t now_ms, char *reason)
+static void record_failure(struct catalog_builder *builder, uint64_t now_ms, char *reason)
 {
     builder->chain.failed++;
     builder->chain.failed_ms = now_ms;
     builder->chain.failure = reason;
 }
 
-static void fill_claim(struct sr_catalog_builder *builder,
+static void fill_claim(struct catalog_builder *builder,
                        const Strongroom__BackupClaimChange *request)
 {
     strongroom__backup_claim__init(&builder->claim);
@@ -117,7 +399,7 @@ static void fill_claim(struct sr_catalog_builder *builder,
     builder->changed = true;
 }
 
-static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at,
+static enum sr_api_error take_over(struct catalog_builder *builder, size_t at,
                                    const Strongroom__BackupClaimChange *request)
 {
     static const char reason[] = "the member running the backup stopped renewing its claim";
@@ -129,23 +411,23 @@ static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at
         before->renewals != request->replaces_renewals) {
         return SR_API_BACKUP_CLAIMED;
     }
-    if (!sr_backup_edit_chain(builder, request->target, request->kind)) {
+    if (!edit_chain(builder, request->target, request->kind)) {
         return SR_API_BACKUP_INVALID;
     }
-    record_failure(builder, request->now_ms, sr_backup_copy_reason(builder, reason));
+    record_failure(builder, request->now_ms, copy_reason(builder, reason));
     fill_claim(builder, request);
     builder->claims[at] = &builder->claim;
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
+static enum sr_api_error apply_claim(struct catalog_builder *builder,
                                      const Strongroom__BackupClaimChange *request)
 {
     if (!is_valid_target(request->target) || !is_valid_kind(request->kind) ||
         request->member_id == 0) {
         return SR_API_BACKUP_INVALID;
     }
-    size_t at = sr_backup_claim_position(builder, request->target, request->kind);
+    size_t at = claim_position(builder, request->target, request->kind);
     if (at < builder->catalog.n_claim &&
         sr_backup_compare(builder->claims[at]->target, builder->claims[at]->kind, request->target,
                           request->kind) == 0) {
@@ -158,7 +440,7 @@ static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
         (request->kind == SR_ARCHIVE_FULL && builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX)) {
         return SR_API_BACKUP_CATALOG_FULL;
     }
-    if (!sr_backup_edit_chain(builder, request->target, request->kind)) {
+    if (!edit_chain(builder, request->target, request->kind)) {
         add_chain(builder, request->target, request->kind);
     }
     sr_check(builder->catalog.n_claim < SR_BACKUP_CHAINS_MAX); /* at most one for each chain */
@@ -170,7 +452,7 @@ static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
+static enum sr_api_error apply_renew(struct catalog_builder *builder,
                                      const Strongroom__BackupRenew *renew)
 {
     size_t at = find_claim(builder, renew->number);
@@ -184,7 +466,7 @@ static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
 }
 
 /* Sets the prefix of a chain. This is allowed only before its first backup. */
-static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
+static enum sr_api_error apply_prefix(struct catalog_builder *builder,
                                       const Strongroom__BackupSetPrefix *prefix)
 {
     size_t at = find_claim(builder, prefix->number);
@@ -192,7 +474,7 @@ static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
         return SR_API_BACKUP_CLAIM_LOST;
     }
     edit_claim(builder, at);
-    if (!sr_backup_edit_chain(builder, builder->claim.target, builder->claim.kind) ||
+    if (!edit_chain(builder, builder->claim.target, builder->claim.kind) ||
         builder->chain.last_sequence != 0 || prefix->after_sequence == UINT64_MAX ||
         prefix->prefix_id == 0) {
         return SR_API_BACKUP_INVALID;
@@ -209,11 +491,10 @@ static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
 
 /* ---- Backups ---- */
 
-static void add_entry(struct sr_catalog_builder *builder,
-                      const Strongroom__BackupComplete *completion)
+static void add_entry(struct catalog_builder *builder, const Strongroom__BackupComplete *completion)
 {
     const Strongroom__BackupClaim *claim = &builder->claim;
-    size_t at = sr_backup_entry_position(builder, claim->target, claim->sequence);
+    size_t at = entry_position(builder, claim->target, claim->sequence);
     sr_check(builder->catalog.n_entry < SR_BACKUP_ENTRIES_MAX);
     memmove(&builder->entries[at + 1], &builder->entries[at],
             (builder->catalog.n_entry - at) * sizeof(builder->entries[0]));
@@ -249,7 +530,7 @@ static void record_recovery_keys(Strongroom__BackupChain *chain, const ProtobufC
     }
 }
 
-static void advance_chain(struct sr_catalog_builder *builder,
+static void advance_chain(struct catalog_builder *builder,
                           const Strongroom__BackupComplete *completion)
 {
     Strongroom__BackupChain *chain = &builder->chain;
@@ -295,7 +576,7 @@ static bool is_duplicate(const Strongroom__BackupChain *chain,
                   completion->manifest_sha256.len) == 0;
 }
 
-static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
+static enum sr_api_error apply_complete(struct catalog_builder *builder,
                                         const Strongroom__BackupComplete *completion)
 {
     size_t at = find_claim(builder, completion->number);
@@ -304,7 +585,7 @@ static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
     }
     edit_claim(builder, at);
     if (!is_valid_completion(completion) ||
-        !sr_backup_edit_chain(builder, builder->claim.target, builder->claim.kind) ||
+        !edit_chain(builder, builder->claim.target, builder->claim.kind) ||
         completion->until_revision < builder->chain.until_revision) {
         return SR_API_BACKUP_INVALID;
     }
@@ -315,7 +596,7 @@ static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
         builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
         return SR_API_BACKUP_CATALOG_FULL;
     }
-    sr_backup_compare_clocks(builder, completion);
+    sr_backup_compare_clocks(&builder->catalog, builder->claim.kind, completion);
     if (builder->claim.kind == SR_ARCHIVE_FULL) {
         add_entry(builder, completion);
     }
@@ -331,7 +612,7 @@ static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
+static enum sr_api_error apply_fail(struct catalog_builder *builder,
                                     const Strongroom__BackupFail *fail)
 {
     size_t at = find_claim(builder, fail->number);
@@ -339,10 +620,10 @@ static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
         return SR_API_BACKUP_CLAIM_LOST;
     }
     if (fail->reason[0] == 0 ||
-        !sr_backup_edit_chain(builder, builder->claims[at]->target, builder->claims[at]->kind)) {
+        !edit_chain(builder, builder->claims[at]->target, builder->claims[at]->kind)) {
         return SR_API_BACKUP_INVALID;
     }
-    record_failure(builder, fail->now_ms, sr_backup_copy_reason(builder, fail->reason));
+    record_failure(builder, fail->now_ms, copy_reason(builder, fail->reason));
     drop_claim(builder, at);
     builder->changed = true;
     return SR_API_NONE;
@@ -350,7 +631,7 @@ static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
 
 /* ---- Dispatch ---- */
 
-static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
+static enum sr_api_error apply_to_builder(struct catalog_builder *builder,
                                           const Strongroom__BackupChange *command)
 {
     switch (command->change_case) {
@@ -363,13 +644,13 @@ static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
     case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:
         return apply_fail(builder, command->fail);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE:
-        return sr_backup_prune(builder, command->prune);
+        return apply_prune(builder, command->prune);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST:
-        return sr_backup_set_test_result(builder, command->restore_test);
+        return apply_test_result(builder, command->restore_test);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET:
-        return sr_backup_remove_target(builder, command->remove_target);
+        return apply_remove_target(builder, command->remove_target);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING:
-        return sr_backup_set_missing(builder, command->missing);
+        return apply_missing(builder, command->missing);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX:
         return apply_prefix(builder, command->set_prefix);
     default:
@@ -382,8 +663,8 @@ enum sr_api_error sr_backup_execute(const Strongroom__BackupCatalog *catalog,
                                     struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
-    struct sr_catalog_builder builder;
-    sr_catalog_builder_init(&builder, catalog);
+    struct catalog_builder builder;
+    builder_init(&builder, catalog);
     enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
         builder.catalog.epoch++;

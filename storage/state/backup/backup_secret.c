@@ -10,7 +10,6 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
-#include "storage/state/backup/catalog_builder.h"
 
 /* The next catalog under construction, with storage for the fields that change. */
 struct next {

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "storage/encryption/archive_key.h"
+#include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
-#include "storage/state/backup/catalog_builder.h"
 
 /* ---- Clocks ---- */
 
@@ -34,12 +34,11 @@ static bool is_later(uint64_t ms, uint64_t than_ms)
 
 /* Whether the times of @completion contradict earlier backups. Whatever was completed earlier, or
  * holds fewer revisions, must have earlier times. */
-static bool has_clock_conflict(const struct sr_catalog_builder *builder,
+static bool has_clock_conflict(const Strongroom__BackupCatalog *catalog, uint32_t kind,
                                const Strongroom__BackupComplete *completion)
 {
-    const Strongroom__BackupCatalog *catalog = &builder->catalog;
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__BackupChain *chain = builder->chains[i];
+        const Strongroom__BackupChain *chain = catalog->chain[i];
         if (chain->kind == SR_ARCHIVE_INCREMENTAL &&
             (is_later(chain->newest_change_ms, completion->finished_ms) ||
              (chain->until_revision <= completion->until_revision &&
@@ -47,8 +46,8 @@ static bool has_clock_conflict(const struct sr_catalog_builder *builder,
             return true;
         }
     }
-    for (size_t i = 0; i < catalog->n_entry && builder->claim.kind == SR_ARCHIVE_INCREMENTAL; i++) {
-        const Strongroom__BackupEntry *entry = builder->entries[i];
+    for (size_t i = 0; i < catalog->n_entry && kind == SR_ARCHIVE_INCREMENTAL; i++) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
         bool includes_it = entry->revision >= completion->until_revision;
         bool is_base = entry->newest_change_ms > 0 &&
                        entry->revision >= completion->since_revision &&
@@ -61,12 +60,12 @@ static bool has_clock_conflict(const struct sr_catalog_builder *builder,
     return false;
 }
 
-void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
+void sr_backup_compare_clocks(Strongroom__BackupCatalog *catalog, uint32_t kind,
                               const Strongroom__BackupComplete *completion)
 {
-    if (completion->until_revision > builder->catalog.clock_conflict_revision &&
-        has_clock_conflict(builder, completion)) {
-        builder->catalog.clock_conflict_revision = completion->until_revision;
+    if (completion->until_revision > catalog->clock_conflict_revision &&
+        has_clock_conflict(catalog, kind, completion)) {
+        catalog->clock_conflict_revision = completion->until_revision;
     }
 }
 

@@ -8,9 +8,14 @@
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
-#include "storage/state/backup/catalog_builder.h"
 
 /* ---- Validation ---- */
+
+int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint32_t other_kind)
+{
+    int order = strcmp(target, other);
+    return order != 0 ? order : (kind > other_kind) - (kind < other_kind);
+}
 
 static bool chains_are_valid(const Strongroom__BackupCatalog *catalog)
 {

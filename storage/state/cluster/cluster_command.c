@@ -4,12 +4,130 @@
  */
 #include "storage/state/cluster/cluster_command.h"
 
+#include <stdbool.h>
+#include <stdint.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/api_error.h"
+#include "proto/cluster.pb-c.h"
 #include "proto/limits.h"
 #include "proto/member.h"
-#include "storage/state/cluster/membership_builder.h"
+#include "proto/rpc.pb-c.h"
+
+/* The next membership. It points into the current one and the command, copies only the member or
+ * alarm that changes, and lives until it is packed. */
+struct membership_builder {
+    Strongroom__Membership membership;
+    Strongroom__MemberInfo *members[SR_MEMBERS_MAX];
+    Strongroom__AlarmInfo *alarms[SR_ALARMS_MAX];
+    uint64_t removed[SR_REMOVED_MAX];
+    Strongroom__MemberInfo *leaving[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo member; /* the new version of the member that changes */
+    Strongroom__AlarmInfo alarm;
+    uint64_t index;
+    bool changed;
+};
+
+/* protobuf-c has NULL for an empty array, which memmove must not get. */
+static void copy_list(void *to, const void *from, size_t size)
+{
+    memmove(to, size > 0 ? from : to, size);
+}
+
+/* @membership must outlive @builder, and be within its bounds. @index is that of the log entry with
+ * the change. */
+static void builder_init(struct membership_builder *builder,
+                         const Strongroom__Membership *membership, uint64_t index)
+{
+    sr_check(membership->n_members <= SR_MEMBERS_MAX && membership->n_removed <= SR_REMOVED_MAX &&
+             membership->n_alarms <= SR_ALARMS_MAX && membership->n_leaving <= SR_MEMBERS_MAX);
+    builder->membership = *membership;
+    builder->membership.members = builder->members;
+    builder->membership.alarms = builder->alarms;
+    builder->membership.removed = builder->removed;
+    builder->membership.leaving = builder->leaving;
+    copy_list(builder->members, membership->members,
+              membership->n_members * sizeof(builder->members[0]));
+    copy_list(builder->alarms, membership->alarms,
+              membership->n_alarms * sizeof(builder->alarms[0]));
+    copy_list(builder->removed, membership->removed,
+              membership->n_removed * sizeof(builder->removed[0]));
+    copy_list(builder->leaving, membership->leaving,
+              membership->n_leaving * sizeof(builder->leaving[0]));
+    strongroom__member_info__init(&builder->member);
+    strongroom__alarm_info__init(&builder->alarm);
+    builder->index = index;
+    builder->changed = false;
+}
+
+/* ---- Alarms, which are sorted and unique ---- */
+
+static size_t find_alarm(const Strongroom__Membership *membership,
+                         const Strongroom__AlarmInfo *alarm)
+{
+    size_t at = 0;
+    while (at < membership->n_alarms && (membership->alarms[at]->member_id != alarm->member_id ||
+                                         membership->alarms[at]->alarm != alarm->alarm)) {
+        at++;
+    }
+    return at;
+}
+
+bool sr_cluster_is_alarm(uint32_t alarm)
+{
+    return alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE || alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+}
+
+bool sr_cluster_alarm_is_before(const Strongroom__AlarmInfo *a, const Strongroom__AlarmInfo *b)
+{
+    return a->member_id < b->member_id || (a->member_id == b->member_id && a->alarm < b->alarm);
+}
+
+static enum sr_api_error raise_alarm(struct membership_builder *builder,
+                                     const Strongroom__AlarmInfo *alarm)
+{
+    if (!sr_cluster_is_alarm(alarm->alarm)) {
+        return SR_API_ALARM_INVALID;
+    }
+    if (alarm->member_id != 0 &&
+        sr_cluster_member(&builder->membership, alarm->member_id) == NULL) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (find_alarm(&builder->membership, alarm) < builder->membership.n_alarms) {
+        return SR_API_NONE;
+    }
+    sr_check(builder->membership.n_alarms < SR_ALARMS_MAX); /* there are no duplicates */
+    builder->alarm = *alarm;
+    if (builder->alarm.index == 0) {
+        builder->alarm.index = builder->index;
+    }
+    size_t at = builder->membership.n_alarms++;
+    for (; at > 0 && sr_cluster_alarm_is_before(alarm, builder->alarms[at - 1]); at--) {
+        builder->alarms[at] = builder->alarms[at - 1];
+    }
+    builder->alarms[at] = &builder->alarm;
+    builder->changed = true;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error clear_alarm(struct membership_builder *builder,
+                                     const Strongroom__AlarmInfo *alarm)
+{
+    if (!sr_cluster_is_alarm(alarm->alarm)) {
+        return SR_API_ALARM_INVALID;
+    }
+    size_t at = find_alarm(&builder->membership, alarm);
+    if (at == builder->membership.n_alarms) {
+        return SR_API_NONE;
+    }
+    builder->membership.n_alarms--;
+    for (; at < builder->membership.n_alarms; at++) {
+        builder->alarms[at] = builder->alarms[at + 1];
+    }
+    builder->changed = true;
+    return SR_API_NONE;
+}
 
 /* ---- Lookups ---- */
 
@@ -74,7 +192,7 @@ static size_t count_voters(const Strongroom__Membership *membership)
 /* ---- Members ---- */
 
 /* Copies the member @id to builder->member for editing. */
-static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
+static bool edit_member(struct membership_builder *builder, uint64_t id)
 {
     size_t at = find_member(&builder->membership, id);
     if (at == builder->membership.n_members) {
@@ -85,8 +203,7 @@ static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
     return true;
 }
 
-static void insert_member(struct sr_membership_builder *builder,
-                          const Strongroom__MemberInfo *member)
+static void insert_member(struct membership_builder *builder, const Strongroom__MemberInfo *member)
 {
     sr_check(builder->membership.n_members < SR_MEMBERS_MAX);
     size_t at = builder->membership.n_members++;
@@ -118,7 +235,7 @@ static bool is_valid_initial(const Strongroom__Membership *init)
     return true;
 }
 
-static enum sr_api_error apply_init(struct sr_membership_builder *builder,
+static enum sr_api_error apply_init(struct membership_builder *builder,
                                     const Strongroom__Membership *init)
 {
     if (builder->membership.epoch > 0) {
@@ -135,7 +252,7 @@ static enum sr_api_error apply_init(struct sr_membership_builder *builder,
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_add(struct sr_membership_builder *builder,
+static enum sr_api_error apply_add(struct membership_builder *builder,
                                    const Strongroom__MemberInfo *member)
 {
     const Strongroom__Membership *membership = &builder->membership;
@@ -164,7 +281,7 @@ static enum sr_api_error apply_add(struct sr_membership_builder *builder,
     return SR_API_NONE;
 }
 
-static void drop_alarms(struct sr_membership_builder *builder, uint64_t member_id)
+static void drop_alarms(struct membership_builder *builder, uint64_t member_id)
 {
     size_t kept = 0;
     for (size_t i = 0; i < builder->membership.n_alarms; i++) {
@@ -175,7 +292,7 @@ static void drop_alarms(struct sr_membership_builder *builder, uint64_t member_i
     builder->membership.n_alarms = kept;
 }
 
-static void record_removed(struct sr_membership_builder *builder, uint64_t id)
+static void record_removed(struct membership_builder *builder, uint64_t id)
 {
     if (builder->membership.n_removed == SR_REMOVED_MAX) {
         memmove(builder->removed, builder->removed + 1,
@@ -187,7 +304,7 @@ static void record_removed(struct sr_membership_builder *builder, uint64_t id)
 
 /* Keep a removed member in `leaving`, as its vote may be needed until Raft's configuration is
  * without it. Only a member that has started and published itself can have a vote. */
-static void add_leaving(struct sr_membership_builder *builder, Strongroom__MemberInfo *member)
+static void add_leaving(struct membership_builder *builder, Strongroom__MemberInfo *member)
 {
     if (member->feature_level == 0 || member->token_hash.len > 0) {
         return;
@@ -200,7 +317,7 @@ static void add_leaving(struct sr_membership_builder *builder, Strongroom__Membe
     builder->leaving[builder->membership.n_leaving++] = member;
 }
 
-static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uint64_t id)
+static enum sr_api_error apply_remove(struct membership_builder *builder, uint64_t id)
 {
     size_t at = find_member(&builder->membership, id);
     if (at == builder->membership.n_members) {
@@ -220,7 +337,7 @@ static enum sr_api_error apply_remove(struct sr_membership_builder *builder, uin
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_update(struct sr_membership_builder *builder,
+static enum sr_api_error apply_update(struct membership_builder *builder,
                                       const Strongroom__MemberAddress *to)
 {
     if (!edit_member(builder, to->id)) {
@@ -237,7 +354,7 @@ static enum sr_api_error apply_update(struct sr_membership_builder *builder,
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_promote(struct sr_membership_builder *builder, uint64_t id)
+static enum sr_api_error apply_promote(struct membership_builder *builder, uint64_t id)
 {
     if (!edit_member(builder, id)) {
         return SR_API_MEMBER_NOT_FOUND;
@@ -274,7 +391,7 @@ static bool is_other_directory(const Strongroom__MemberInfo *member,
 
 /* Applies the attributes that a node reports about itself. Its name never changes, because its
  * certificate has the same name. */
-static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
+static enum sr_api_error apply_attributes(struct membership_builder *builder,
                                           const Strongroom__MemberInfo *reported)
 {
     Strongroom__MemberInfo *member = &builder->member;
@@ -303,7 +420,7 @@ static enum sr_api_error apply_attributes(struct sr_membership_builder *builder,
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_publish(struct sr_membership_builder *builder,
+static enum sr_api_error apply_publish(struct membership_builder *builder,
                                        const Strongroom__MemberInfo *reported)
 {
     return edit_member(builder, reported->id) ? apply_attributes(builder, reported)
@@ -318,7 +435,7 @@ static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__Member
 
 /* Assigns the slot of an added member to one joining node. Until that node has published itself, it
  * may repeat the request, in case the response was lost. */
-static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
+static enum sr_api_error apply_claim(struct membership_builder *builder,
                                      const Strongroom__MemberInfo *reported)
 {
     if (!edit_member(builder, reported->id)) {
@@ -337,7 +454,7 @@ static enum sr_api_error apply_claim(struct sr_membership_builder *builder,
 
 /* ---- Dispatch ---- */
 
-static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
+static enum sr_api_error apply_to_builder(struct membership_builder *builder,
                                           const Strongroom__ClusterChange *command)
 {
     switch (command->change_case) {
@@ -356,9 +473,9 @@ static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
         return apply_claim(builder, command->claim);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
-        return sr_cluster_raise_alarm(builder, command->raise);
+        return raise_alarm(builder, command->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
-        return sr_cluster_clear_alarm(builder, command->clear);
+        return clear_alarm(builder, command->clear);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
         builder->changed = builder->membership.restarting != 0 || command->restarting != 0;
@@ -381,8 +498,8 @@ enum sr_api_error sr_cluster_execute(const Strongroom__Membership *membership,
         command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
         return SR_API_MEMBERSHIP_UNKNOWN;
     }
-    struct sr_membership_builder builder;
-    sr_membership_builder_init(&builder, membership, index);
+    struct membership_builder builder;
+    builder_init(&builder, membership, index);
     enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
         builder.membership.epoch++;

@@ -568,7 +568,8 @@ static void what_is_not_there_is_said(void **state)
     assert_int_equal(archive_incremental_fail(source, 1, &err), SR_NOT_FOUND); /* not flushed */
     fixture_flush(source);
     assert_int_equal(archive_incremental_fail(source, 2, &err), SR_NOT_FOUND);
-    assert_string_equal(err.text, "write an archive: read changes since revision 2: no changes");
+    assert_string_equal(err.text,
+                        "write an archive: read incremental backup since revision 2: no changes");
     assert_int_equal(archive_incremental_fail(source, 3, &err), SR_INVALID);
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
 }
