@@ -1,4 +1,4 @@
-# Threads and sockets. Each folder stands on those above it.
+# The daemon. Each folder depends only on those listed above it.
 add_subdirectory(config)
 add_subdirectory(net)
 add_subdirectory(peer)

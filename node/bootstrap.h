@@ -12,7 +12,8 @@
 
 #define SR_BOOTSTRAP_HINT                                                                          \
     "if this node's volume is not mounted, stop the node and mount it; if its data is lost or it " \
-    "is new to the cluster, stop it and run strongroom rebuild; if the cluster has no quorum, "    \
+    "is new to the cluster, stop it and run strongroom node rebuild; if the cluster has no "       \
+    "quorum, "                                                                                     \
     "see docs/operations/bootstrap.md, and delete no data on other members"
 
 /* Blocks until sr_datadir_open can open or initialize the data directory. Returns at once unless

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A member tells its time in the answer to a probe. A node that has not joined yet asks
- * cluster.join.peers.
+ * Compares clocks by probing the other members, whose responses include their time. A node that has
+ * not joined yet probes cluster.join.peers.
  */
 #include "node/clock_check.h"
 
@@ -12,7 +12,7 @@
 #include "node/admin/port_tls.h"
 #include "node/peer/bulk.h"
 
-#define OFFSET_MS_MAX 1000 /* etcd warns from here on, too */
+#define OFFSET_MS_MAX 1000 /* etcd uses the same threshold */
 #define CONNECT_MS    3000
 
 struct tally {
@@ -26,10 +26,10 @@ static void compare_with(const struct sr_bulk_options *probe, struct tally *tall
     struct sr_bulk *bulk = NULL;
     int64_t offset_ms = 0;
     if (sr_bulk_connect(probe, &bulk, &err) != SR_OK || !sr_bulk_clock_offset(bulk, &offset_ms)) {
-        sr_log(SR_LOG_INFO, "check", "clock not compared", "address=%s reason=\"%s\"",
-               probe->address, bulk == NULL ? err.text : "its version does not tell the time");
+        sr_log(SR_LOG_INFO, "check", "failed to compare clocks", "address=%s reason=\"%s\"",
+               probe->address, bulk == NULL ? err.text : "the member did not report its time");
     } else if (imaxabs(offset_ms) > OFFSET_MS_MAX) {
-        sr_log(SR_LOG_WARN, "check", "clock",
+        sr_log(SR_LOG_WARN, "check", "clock check failed",
                "reason=\"this clock is %.1f s %s that of %s: run an NTP client on both\"",
                (double)imaxabs(offset_ms) / 1000, offset_ms > 0 ? "ahead of" : "behind",
                probe->address);
@@ -64,8 +64,8 @@ bool sr_clock_check(const struct sr_config *config)
         }
     }
     if (adjtimex(&(struct timex){0}) == TIME_ERROR) {
-        sr_log(SR_LOG_WARN, "check", "clock",
-               "reason=\"the clock is not synchronised: run an NTP client\"");
+        sr_log(SR_LOG_WARN, "check", "clock check failed",
+               "reason=\"the clock is not synchronized: run an NTP client\"");
     }
     return tally.differ == 0 || tally.agree > 0;
 }

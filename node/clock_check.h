@@ -7,8 +7,8 @@
 
 #include "node/config/config.h"
 
-/* Log each member whose clock differs, or that does not answer. False: this clock differs from all
- * that were told. Blocks for some seconds for each member that is silent. */
+/* Logs each member whose clock differs or that does not respond. Returns false if this clock
+ * differs from all that were reported. Blocks for a few seconds per unresponsive member. */
 bool sr_clock_check(const struct sr_config *config);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Signal handlers: they may call only what is safe there.
+ * Signal handlers for crashes. They may call only async-signal-safe functions.
  */
 #include "node/crash.h"
 
@@ -13,52 +13,49 @@
 
 static const char *volatile data_dir; /* for the handlers of crashes; NULL while none is in use */
 
-/* Let the next start check all data. */
+/* Makes the next startup check all data. */
 static void mark_needs_check(void)
 {
-    alarm(2); /* ends the process if the disk does not answer: the other threads still serve */
+    alarm(2); /* kills the process if the disk hangs: other threads still serve */
     const char *dir = data_dir;
     if (dir != NULL) {
         sr_needs_check_set(dir);
     }
 }
 
-/* LMDB's file is mapped into memory. If the disk cannot give a page of it, the thread that reads
- * the page gets SIGBUS. It cannot go on from there. */
+/* LMDB's file is memory-mapped. If the disk fails to read a page, the accessing thread gets SIGBUS
+ * and cannot continue. */
 static void on_sigbus(int number)
 {
     static const char text[] =
-        "level=fatal component=node msg=\"stopped serving\" reason=\"a page of the database cannot "
-        "be "
-        "read: the disk failed, or the file was cut\" hint=\"see to the disk before starting "
-        "this node again\" exit_code=5\n";
+        "level=fatal component=node msg=\"stopped serving\" reason=\"failed to read a database "
+        "page: the disk failed, or the file was truncated\" hint=\"check the disk before "
+        "restarting this node\" exit_code=5\n";
     (void)number;
     sr_log_emergency(text, sizeof(text) - 1);
     mark_needs_check();
     _exit(EXIT_DISK);
 }
 
-/* A sanitizer has its own handler, which tells more about a crash. */
+/* Sanitizers install their own handler, which gives a better crash report. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 static void handle_crashes(void)
 {
 }
 #else
-/* LMDB trusts the structure of its pages. So damage on the disk may lead to an invalid memory
- * access, and so may a bug. The signal is raised again with its default action, as it would be
- * without us. */
+/* LMDB trusts the structure of its pages, so disk corruption, like a bug, can cause an invalid
+ * memory access. The signal is raised again with its default action. */
 static void on_crash(int number)
 {
     static const char text[] =
         "level=fatal component=node msg=\"crashed\" reason=\"invalid memory access: a bug, or "
-        "pages of "
-        "the database that changed under it\" hint=\"the next start checks the database\"\n";
+        "corrupt database pages\" hint=\"the next start checks the database\"\n";
     sr_log_emergency(text, sizeof(text) - 1);
     mark_needs_check();
     raise(number); /* SA_RESETHAND has set the default action */
 }
 
-/* Damage may also break one of LMDB's assertions. */
+/* Corruption can also fail one of LMDB's assertions. */
 static void on_abort(int number)
 {
     mark_needs_check();

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How the daemon ends: its exit codes, and its last words after a crash.
+ * The daemon's exit codes and crash handlers.
  */
 #ifndef SR_NODE_CRASH_H
 #define SR_NODE_CRASH_H
 
-/* Exit codes tell a supervisor whether a restart can help. */
+/* Exit codes let a supervisor decide whether a restart can help. */
 enum {
     EXIT_STOPPED = 0,
     EXIT_FAILED = 1,

@@ -31,7 +31,7 @@
 #include "node/seal/sealed.h"
 #include "node/systemd.h"
 
-/* While the start waits for space, it tries again each second, and logs that once a minute. */
+/* While startup waits for disk space, it retries every second and logs once a minute. */
 #define TRIES_PER_LOG_LINE 60
 
 static struct sr_node *_Atomic running; /* for the signal handler; NULL while no node runs */
@@ -63,7 +63,7 @@ static void handle_signals(void)
     struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
     sr_check(sigaction(SIGTERM, &stop, NULL) == 0);
     sr_check(sigaction(SIGINT, &stop, NULL) == 0);
-    sigset_t none; /* a seal leaves all blocked */
+    sigset_t none; /* a seal leaves all signals blocked */
     sigemptyset(&none);
     sr_check(pthread_sigmask(SIG_SETMASK, &none, NULL) == 0);
 }
@@ -87,13 +87,13 @@ static void print_help(void)
          "  --config FILE   the node's configuration; deploy/strongroom.yaml documents it\n"
          "  --check         check configuration, keys, certificates, data, ports and clock\n"
          "  --version       print the version\n"
-         "  --help          print this\n"
+         "  --help          print this help\n"
          "\n"
-         "Exit codes: 0 stopped as asked, 1 failed (the last log line says why),\n"
-         "2 wrong usage or configuration, 3 removed from the cluster: do not start it again,\n"
-         "4 the data of this node is damaged: rebuild it from its peers,\n"
-         "5 its disk failed: find out why before starting it again,\n"
-         "6 it has what the leader contradicts: keep its data, it may be the last copy.");
+         "Exit codes: 0 stopped on request, 1 failed (see the last log line),\n"
+         "2 invalid usage or configuration, 3 removed from the cluster: do not restart it,\n"
+         "4 data corruption: rebuild this node from its peers,\n"
+         "5 disk failure: find the cause before restarting,\n"
+         "6 its log conflicts with the leader's: keep its data, it may be the last copy.");
 }
 
 struct arguments {
@@ -101,7 +101,7 @@ struct arguments {
     bool check;
 };
 
-/* Returns -1 to go on, or else the exit code. */
+/* Returns -1 to continue, or else the exit code. */
 static int parse_arguments(int argc, char **argv, struct arguments *arguments)
 {
     static const struct option options[] = {{"config", required_argument, NULL, 'c'},
@@ -133,13 +133,13 @@ static int parse_arguments(int argc, char **argv, struct arguments *arguments)
         return EXIT_CONFIG;
     }
     if (arguments->config == NULL) {
-        fprintf(stderr, "strongroomd: --config FILE is required; --help has more\n");
+        fprintf(stderr, "strongroomd: --config FILE is required; see --help\n");
         return EXIT_CONFIG;
     }
     return -1;
 }
 
-/* The exit code for @err. Logs @err, with advice for the operator, as the last line. */
+/* Logs @err with a hint for the operator as the last line, and returns its exit code. */
 static int exit_code(const char *what, const struct sr_err *err)
 {
     int code = EXIT_FAILED;
@@ -148,15 +148,15 @@ static int exit_code(const char *what, const struct sr_err *err)
         code = EXIT_REMOVED;
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_CORRUPT;
-        hint = "the data of this node is damaged: rebuild it from its peers with strongroom "
-               "rebuild, which keeps the old data aside";
+        hint = "this node's data is corrupt: rebuild it from its peers with strongroom node "
+               "rebuild, which moves the old data aside";
     } else if (err->status == SR_DIVERGED) {
         code = EXIT_DIVERGED;
         hint = "do not rebuild this node and delete nothing, its data may be the last copy: stop "
                "the others, and see docs/operations/diverged.md";
     } else if (err->status == SR_IO) {
         code = EXIT_DISK;
-        hint = "see to the disk before starting this node again";
+        hint = "check the disk before restarting this node";
     }
     if (hint == NULL) {
         sr_log(SR_LOG_FATAL, "node", what, "reason=\"%s\" exit_code=%d", err->text, code);
@@ -167,8 +167,8 @@ static int exit_code(const char *what, const struct sr_err *err)
     return code;
 }
 
-/* Start the node. If the disk is full, wait for space, as a running node does (decision 0015).
- * SR_OK without a node in @ret: somebody asked to stop meanwhile. */
+/* Starts the node. If the disk is full, waits for space, as a running node does (decision 0015).
+ * SR_OK without a node in @ret: a stop was requested in the meantime. */
 static int start_node(const struct sr_config *config, struct sr_node **ret, struct sr_err *err)
 {
     const struct timespec pause = {.tv_sec = 1};
@@ -188,11 +188,11 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
         }
         sr_sealed_respond(err); /* an unseal does not wait */
         if (tries % TRIES_PER_LOG_LINE == 0) {
-            sr_log(SR_LOG_ERROR, "node", "the start waits for space",
-                   "reason=\"%s\" hint=\"make room for what the reason names\"", err->text);
+            sr_log(SR_LOG_ERROR, "node", "startup is waiting for disk space",
+                   "reason=\"%s\" hint=\"free up the resource named in the reason\"", err->text);
         }
-        sr_systemd_notify("STATUS=the start waits for space");
-        nanosleep(&pause, NULL); /* a signal ends it */
+        sr_systemd_notify("STATUS=startup is waiting for disk space");
+        nanosleep(&pause, NULL); /* a signal interrupts it */
     }
     return SR_OK;
 }
@@ -204,7 +204,7 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     struct sr_node *node = NULL;
     if (start_node(config, &node, &err) != SR_OK) {
         sr_sealed_respond(&err);
-        return exit_code("cannot start", &err);
+        return exit_code("failed to start", &err);
     }
     if (node == NULL) {
         sr_log(SR_LOG_INFO, "node", "stopped", "");
@@ -216,7 +216,7 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
         sr_node_request_reload(node);
     }
     sr_systemd_notify("STATUS=running");
-    sr_systemd_ready();   /* also without a majority: some node has to be the first */
+    sr_systemd_ready();   /* even without quorum: some node has to start first */
     if (stop_requested) { /* the signal may have come before running was set */
         sr_node_request_stop(node);
     }
@@ -230,12 +230,12 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     }
     sr_node_stop(node);
     if (status == SR_OK) {
-        sr_log(SR_LOG_INFO, "node", *ret_restart ? "stopped to start anew" : "stopped", "");
+        sr_log(SR_LOG_INFO, "node", *ret_restart ? "stopped; restarting" : "stopped", "");
     }
     return code;
 }
 
-/* Warn of settings that are allowed, but should not stay. */
+/* Warns about settings that are allowed, but should be temporary. */
 static void log_config_warnings(const struct sr_config *config)
 {
     if (config->cluster.administrators_count == 0) {
@@ -243,8 +243,8 @@ static void log_config_warnings(const struct sr_config *config)
                "hint=\"list the administrators in cluster.administrators\"");
     }
     for (unsigned i = 0; i < config->peer.address_overrides_count; i++) {
-        sr_log(SR_LOG_WARN, "node", "the address of a member is set by hand",
-               "member=%s address=%s hint=\"tell the cluster with strongroom member update, then "
+        sr_log(SR_LOG_WARN, "node", "member address is overridden",
+               "member=%s address=%s hint=\"change it with strongroom member update, then "
                "remove it from peer.address_overrides\"",
                config->peer.address_overrides[i].name,
                config->peer.address_overrides[i].peer_address);
@@ -258,7 +258,7 @@ static int run_node(struct sr_config *config)
     sr_systemd_notify("STATUS=joining the cluster");
     if (sr_join(config, &err) != SR_OK) {
         sr_sealed_respond(&err);
-        return exit_code("cannot join", &err);
+        return exit_code("failed to join", &err);
     }
     log_config_warnings(config);
     handle_signals();
@@ -272,7 +272,7 @@ static int run_node(struct sr_config *config)
     }
 }
 
-/* Returns -1 to go on with a new *@config, or else the exit code. */
+/* Returns -1 to continue with a new *@config, or else the exit code. */
 static int wait_sealed(const char *path, struct sr_config **config)
 {
     struct sr_err err = {0};
@@ -284,7 +284,7 @@ static int wait_sealed(const char *path, struct sr_config **config)
         sr_log_set((*config)->log.level, (*config)->log.format);
         return -1;
     }
-    return status == SR_CLOSED ? EXIT_STOPPED : exit_code("cannot start", &err);
+    return status == SR_CLOSED ? EXIT_STOPPED : exit_code("failed to start", &err);
 }
 
 static int run_unsealed(char **argv, const char *path, struct sr_config *config)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the main thread does while the node runs: it reloads at SIGHUP, and tells the audit of
- * seals, unseals and reloads.
+ * The main thread's loop while the node runs. It reloads on SIGHUP, and records seals, unseals, and
+ * reloads in the audit log.
  */
 #include <stdio.h>
 #include <time.h>
@@ -32,8 +32,9 @@ void sr_node_audit(struct sr_node *node, const char *operation, const char *text
     struct sr_err err = {0};
     (void)snprintf(detail, sizeof(detail), "%s: %s", sr_audit_spool_now(now), text);
     if (sr_audit_spool_add(node->dir.path, false, operation, detail, &err) != SR_OK) {
-        sr_log(SR_LOG_ERROR, "node", "the audit will lack an entry", "operation=%s reason=\"%s\"",
-               operation, err.text);
+        sr_log(SR_LOG_ERROR, "node",
+               "failed to spool audit event; it will be missing from the audit log",
+               "operation=%s reason=\"%s\"", operation, err.text);
     }
     sem_post(&node->wake);
 }
@@ -62,7 +63,7 @@ void sr_node_main_loop(struct sr_node *node)
            node->failure != FAILURE_KNOWN) {
         if (atomic_exchange(&node->reload_requested, false)) {
             struct sr_config_changes changes = {0};
-            (void)sr_node_reload(node, &changes, &(struct sr_err){0}); /* it logs */
+            (void)sr_node_reload(node, &changes, &(struct sr_err){0}); /* logs its result */
         }
         bool is_drained = sr_audit_spool_drain(node->dir.path, propose_audit, node);
         const char *seal = sr_seal_pending_audit();

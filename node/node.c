@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Starts and stops the parts of a node in the right order:
+ * Starts and stops the components of a node in order:
  *
  *   data directory ─► store ─► log ─► client port ─► consensus ─► services ─► admin port
  *
- * The client port is bound early, but serves nobody before the services are there. A stop first
- * moves leadership and clients to other nodes. Then it closes the parts, the last one first.
+ * The client port is bound early, but serves no requests until the services exist. Shutdown first
+ * moves leadership and clients to other nodes, then closes the components in reverse order.
  */
 #include "node/node.h"
 
@@ -33,7 +33,7 @@
 #include "node/snapshot/snapshots.h"
 #include "node/storage.h"
 
-/* A part of the node has failed. The first failure ends the node. Any thread. */
+/* Called on any thread when a component fails. The first failure stops the node. */
 static void on_failure(void *arg, const struct sr_err *err)
 {
     struct sr_node *node = arg;
@@ -78,7 +78,7 @@ static void on_reencrypted(void *arg)
     sem_post(&node->wake);
 }
 
-/* ---- Up ---- */
+/* ---- Startup ---- */
 
 static int open_storage(struct sr_node *node, struct sr_err *err)
 {
@@ -263,7 +263,7 @@ static int start_components(struct sr_node *node, struct sr_err *err)
         return status;
     }
     node->clock_guard = sr_clock_guard_start(&node->dir, node->config);
-    /* Everything that gets answers from consensus must be registered before it starts. */
+    /* Everything that receives results from consensus must be registered before it starts. */
     uint64_t loop_origins[LOOPS_MAX] = {0};
     for (unsigned i = 0; i < node->loop_count; i++) {
         loop_origins[i] = sr_origins_add(&node->origins, sr_rpc_mailbox(node->rpc, i));
@@ -333,7 +333,7 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
     return SR_OK;
 }
 
-/* ---- Down ---- */
+/* ---- Shutdown ---- */
 
 static void leave_cluster(struct sr_node *node)
 {
@@ -378,7 +378,7 @@ void sr_node_stop(struct sr_node *node)
     sr_proposer_free(node->proposer);
     sr_backups_free(node->backups);
     sr_snapshots_free(node->snapshots);
-    sr_rpc_free(node->rpc); /* before the services: it gives them the last answers */
+    sr_rpc_free(node->rpc); /* before the services: it delivers their last results */
     for (unsigned i = 0; i < node->loop_count; i++) {
         sr_api_free(node->services[i]);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One node, put together: data directory, keys, log, store, consensus, services, admin port.
+ * Assembles a node from its components: data directory, keys, log, store, consensus, services, and
+ * admin port.
  */
 #ifndef SR_NODE_NODE_H
 #define SR_NODE_NODE_H
@@ -11,11 +12,11 @@
 
 struct sr_node;
 
-/* Bring everything up, in order; on failure everything that was up is down again. */
+/* Starts all components in order. On failure, those already started are stopped again. */
 int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct sr_err *err);
-/* Block until a stop is asked for (sr_node_request_stop), the node failed, or it has to start anew,
- * because that is when a fetched snapshot is installed. SR_OK for the first and the last, which
- * @ret_restart tells apart: stop it, and start again; otherwise what failed. */
+/* Blocks until a stop is requested (sr_node_request_stop), the node fails, or it must restart, for
+ * example to install a received snapshot. Returns the failure, or SR_OK with @ret_restart set if
+ * the caller should stop the node and start it again. */
 int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err);
 /* Async-signal-safe. */
 void sr_node_request_stop(struct sr_node *node);

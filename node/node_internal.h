@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The parts of a running node. node.c starts and stops them, and services.c shows them to clients.
+ * The components of a running node. node.c starts and stops them, and services.c exposes them to
+ * clients.
  */
 #ifndef SR_NODE_NODE_INTERNAL_H
 #define SR_NODE_NODE_INTERNAL_H
@@ -65,7 +66,7 @@ struct sr_node {
     atomic_bool stopping;   /* read by the admin port */
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */
     struct sr_defragment_queue defragment;
-    atomic_bool reencrypted; /* stop as if asked to, and start again with the resealed state */
+    atomic_bool reencrypted; /* shut down and restart with the re-encrypted state */
     atomic_int failure;      /* enum failure_state */
     struct sr_err failed;    /* valid with FAILURE_KNOWN */
 };
@@ -74,27 +75,27 @@ enum failure_state { FAILURE_NONE, FAILURE_BEING_WRITTEN, FAILURE_KNOWN };
 
 /* ---- services.c ---- */
 
-/* Get how far the members are, from consensus. Returns their number. @arg: the node. */
+/* Gets the members' replication progress. Returns their number. @arg: the node. */
 size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                         uint64_t *ret_age_ms);
 /* Give each client loop a service with its origin from @loop_origins, and let the loops run. */
 void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins);
-/* Let the services use the configuration as it is now. @fresh is memory that outlives them. */
+/* Switches the services to the current configuration. @fresh must outlive them. */
 void sr_node_configure_services(struct sr_node *node, struct sr_api_env *fresh);
 
 /* ---- main_loop.c ---- */
 
-/* Do what is asked of the main thread, until the node is to stop. */
+/* Handles requests to the main thread until the node must stop. */
 void sr_node_main_loop(struct sr_node *node);
-/* Have the audit record what has just happened. A failure is only logged: it must not keep a
- * certificate from being revoked. Blocks; any thread but a loop. */
+/* Spools an audit event. A failure is only logged, because it must not prevent a certificate from
+ * being revoked. Blocks, so not on an event loop. */
 void sr_node_audit(struct sr_node *node, const char *operation, const char *text);
 
 /* ---- tls.c ---- */
 
 /* Make node->certificates. Errors as of sr_tls_bundle_load. */
 int sr_node_open_tls(struct sr_node *node, struct sr_err *err);
-/* From now on the ports take new files, until sr_certificates_stop. The admin port is up. */
+/* Reloads changed TLS files until sr_certificates_stop. The admin port must be running. */
 void sr_node_watch_tls(struct sr_node *node);
 void sr_node_close_tls(struct sr_node *node);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroomd --check: finds what a start would stumble over, and changes nothing.
+ * Implements strongroomd --check: finds problems that would prevent startup. Read-only.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -23,7 +23,7 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/target/credentials.h"
 
-/* Log a finding, and keep it in @first unless that has one. */
+/* Logs a finding, and stores it in @first unless that is already set. */
 static int report(struct sr_err *first, const char *field, const char *text)
 {
     sr_log(SR_LOG_WARN, "check", field, "reason=\"%s\"", text);
@@ -166,7 +166,7 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
     return found;
 }
 
-/* Files only: it calls no target, and runs no command for credentials. */
+/* Checks files only: it contacts no target, and runs no credentials command. */
 static int check_backup(struct sr_err *first, const struct sr_config_backup *backup)
 {
     struct sr_err err = {0};

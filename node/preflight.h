@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroomd --check: finds what a start would stumble over, and changes nothing.
+ * Implements strongroomd --check: finds problems that would prevent startup. Read-only.
  */
 
 #ifndef SR_NODE_PREFLIGHT_H
@@ -17,8 +17,8 @@ enum sr_preflight_depth {
     SR_PREFLIGHT_STORAGE,    /* open the state and the log read-only, unless the node runs */
 };
 
-/* Print all findings on standard error, and count them. Blocks. @config gets the ids of a join.
- * @first begins as zeros, and gets the first finding. */
+/* Prints all findings on standard error, and returns their number. Blocks. @config gets the IDs of
+ * a join. @first must be zeroed, and gets the first finding. */
 int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first);
 /* Likewise, but checks only that the master key source gives a key that unlocks the keyring. A
  * command is killed when @canceled becomes true. */

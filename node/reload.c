@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * First everything that can fail is read and opened beside what runs. Then each part is given the
- * new configuration. The old one stays in memory, so its readers need no lock.
+ * Reloads the configuration in two phases. First everything that can fail is read and opened,
+ * without affecting the running node. Then each component gets the new configuration. The old one
+ * stays in memory, so its readers need no lock.
  */
 #include "node/reload.h"
 
@@ -16,7 +17,7 @@
 
 #define LIST_BYTES 900
 
-/* What one reload has put in force. */
+/* The configuration applied by one reload. */
 struct generation {
     struct sr_config *file;
     struct sr_config_merged merged;
@@ -24,7 +25,7 @@ struct generation {
     struct generation *older;
 };
 
-/* What is not NULL at the end was not used. */
+/* Fields that are still set after the reload were not used. */
 struct prepared {
     struct generation *generation;
     struct sr_backups_setup *backups;
@@ -83,9 +84,9 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
     }
     sr_config_merge(node->config, generation->file, &generation->merged, changes);
     if (sr_settings_have(&changes->need_restart, "data_dir")) {
-        return sr_err_set(err, SR_INVALID, "data_dir: it cannot change while the node runs");
+        return sr_err_set(err, SR_INVALID, "data_dir: cannot be changed while the node is running");
     }
-    /* The master key need not be at hand while the node runs. */
+    /* The master key need not be available while the node runs. */
     bool has_new_source = sr_settings_have(&changes->applied, "encryption.master_key.file") ||
                           sr_settings_have(&changes->applied, "encryption.master_key.command") ||
                           sr_settings_have(&changes->applied, "encryption.master_key.credential");
@@ -165,9 +166,9 @@ static void report_result(int status, const struct sr_config_changes *changes,
     char deferred[LIST_BYTES];
     results.is_rejected = status != SR_OK;
     if (status != SR_OK) {
-        sr_log(SR_LOG_ERROR, "node", "reload refused, nothing has changed", "reason=\"%s\"",
+        sr_log(SR_LOG_ERROR, "node", "reload rejected; configuration unchanged", "reason=\"%s\"",
                err->text);
-        sr_systemd_notify("STATUS=running; the last reload was refused");
+        sr_systemd_notify("STATUS=running; the last reload was rejected");
         return;
     }
     results.need_restart = (unsigned)changes->need_restart.count;

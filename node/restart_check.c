@@ -28,7 +28,7 @@ struct task {
     const char *name;
     uint64_t delay_ms; /* before the first run */
     uint64_t interval_ms;
-    /* False: the task ends. @finding has SR_OK if all is well. */
+    /* Returns false to stop the task. @finding has SR_OK if the check passed. */
     bool (*run)(struct sr_restart_check *check, struct sr_err *finding);
     pthread_t thread;
     bool has_finding; /* under the mutex */

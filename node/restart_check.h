@@ -29,7 +29,7 @@ struct sr_restart_check_options {
 /* Starts three threads. @options are copied, and what they point to must outlive the check. */
 struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_options *options);
 /* Waits for the threads, and frees @check. If the check of the configuration or of the master key
- * is blocked for 3 s, as on a hung mount, its thread and @check are left behind. NULL is fine. */
+ * is blocked for 3 s, as on a hung mount, its thread and @check are left behind. Accepts NULL. */
 void sr_restart_check_stop(struct sr_restart_check *check);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Connects the services of the client loops, and the pages, to the other parts of a node. They ask
- * through the functions here, so they need not know these parts.
+ * Connects the API services and the HTTP pages to the other components of a node through callbacks,
+ * so that they do not depend on those components.
  */
 #include "base/check.h"
 #include "node/admin/admin.h"
@@ -80,7 +80,7 @@ static void get_overview(void *arg, struct sr_cluster_overview *ret)
                         count, age_ms, ret);
 }
 
-/* What pages tell, on the admin port and on the client port. */
+/* Fills in the data for the HTTP pages of the admin port and the client port. */
 static void describe_node(struct sr_node *node)
 {
     const struct sr_config *config = node->config;

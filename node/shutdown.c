@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Nobody misses a node that neither leads nor has clients. So both go elsewhere before anything is
- * closed, and neither may take longer than a set time.
+ * Graceful shutdown transfers leadership and drains client connections first. Both have a timeout.
  */
 #include "node/shutdown.h"
 
@@ -14,8 +13,7 @@
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 
-/* Longer than the 2 s in which an applied removal is answered (node/api/cluster/member_changes.c).
- */
+/* Longer than the 2 s within which a removal's response is sent (node/api/cluster). */
 #define REMOVED_DRAIN_MS 3000
 #define RESTART_DRAIN_MS 1000
 /* With the default drain timeout, this fits in the time that systemd and Kubernetes give a stop. */
@@ -40,7 +38,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
     if (count == 0 || sr_store_membership(store, &membership, &err) != SR_OK) {
-        return check; /* nothing is known that a rule could judge */
+        return check; /* no data to validate the rules against */
     }
     sr_consensus_info(consensus, &info);
     sr_restart_lock_health(membership, progress, count, self, members);

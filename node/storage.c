@@ -16,7 +16,7 @@
 #include "proto/budgets.h"
 #include "storage/state/cluster/cluster.h"
 
-/* A node with a lower feature level than the cluster acts at would fail at the next change. */
+/* A node below the cluster's feature level would fail at the next command. */
 static int check_feature_level(const struct sr_config *config, struct sr_store *store,
                                struct sr_err *err)
 {
@@ -31,7 +31,7 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
         needed);
 }
 
-/* The opens have checked all pages and all segments. That leaves the records. */
+/* Opening has already checked all pages and segments, which leaves the records. */
 static int run_full_check(const struct sr_config *config, const struct sr_datadir *dir,
                           struct sr_store *store, struct sr_err *err)
 {
@@ -93,7 +93,7 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
                      struct sr_err *err)
 {
     if (!dir->started || sr_incoming_is_complete(dir)) {
-        return SR_OK; /* the start creates or replaces the state first */
+        return SR_OK; /* startup creates or replaces the state first */
     }
     bool needs_check = sr_needs_check_is_set(config->data_dir);
     struct sr_install_options options = options_of(config, dir, needs_check);
@@ -115,12 +115,13 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
 {
     bool needs_check = sr_needs_check_is_set(config->data_dir);
     if (needs_check) {
-        sr_log(SR_LOG_WARN, "node", "the start checks all data",
-               "reason=\"state/needs-check is there: the node has met damage, or has crashed\"");
+        sr_log(SR_LOG_WARN, "node", "checking all data at startup",
+               "reason=\"state/needs-check exists: the node detected corruption or crashed\"");
     }
     struct sr_install_options options = options_of(config, dir, needs_check);
     struct sr_install_options installation = options;
-    installation.store.check_bytes_max = 0; /* all of a new state, before the old one goes */
+    installation.store.check_bytes_max =
+        0; /* check all of a new state before the old one is deleted */
     int status = sr_install(dir, &installation, err);
     status = status == SR_OK ? open_both(config, &options, ret, err) : status;
     if (status != SR_OK) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens the state and the log of a node, as its configuration says.
+ * Opens a node's state and Raft log according to its configuration.
  */
 #ifndef SR_NODE_STORAGE_H
 #define SR_NODE_STORAGE_H
@@ -17,13 +17,13 @@ struct sr_storage {
     struct sr_raftlog_state log_state;
 };
 
-/* @dir is open. What a snapshot or a restore has left for the next start is put into place first.
- * SR_REJECTED: the cluster acts at a higher feature level than the configuration allows. Otherwise
- * the errors of sr_install, sr_store_open and sr_raftlog_open. */
+/* @dir must be open. A pending snapshot or restore is installed first. SR_REJECTED: the cluster's
+ * feature level is higher than the configuration allows. Otherwise the errors of sr_install,
+ * sr_store_open, and sr_raftlog_open. */
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err);
-/* Make the checks of a start on the state and the log of a stopped node, without changing them.
- * @dir needs its keyring, but no lock. Errors as above. */
+/* Runs the startup checks on the state and log of a stopped node, without changing them. @dir needs
+ * its keyring, but no lock. Errors as above. */
 int sr_storage_check(const struct sr_config *config, const struct sr_datadir *dir,
                      struct sr_err *err);
 

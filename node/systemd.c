@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The protocol of sd_notify(3): datagrams of text to the socket that NOTIFY_SOCKET names.
+ * Implements sd_notify(3): text datagrams to the socket in NOTIFY_SOCKET.
  */
 #include "node/systemd.h"
 
@@ -57,7 +57,8 @@ static void *keep_alive(void *arg)
     }
     for (;;) {
         if (watchdog_us != 0 && sr_loop_heartbeat_is_missing(watchdog_us / 2 * 1000)) {
-            sr_log(SR_LOG_ERROR, "node", "an event loop is stuck: the watchdog is not fed", "");
+            sr_log(SR_LOG_ERROR, "node",
+                   "an event loop is stuck; not notifying the systemd watchdog", "");
         } else {
             sr_systemd_notify(atomic_load(&is_ready) ? "WATCHDOG=1"
                                                      : "EXTEND_TIMEOUT_USEC=60000000");

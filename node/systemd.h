@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the daemon and systemd tell each other. Without systemd it does nothing. Main thread only.
+ * Notifies systemd of the daemon's state. Does nothing without systemd. Main thread only.
  */
 #ifndef SR_NODE_SYSTEMD_H
 #define SR_NODE_SYSTEMD_H
 
-/* Start the thread that feeds the watchdog, and extends the start's timeout until sr_systemd_ready.
- */
+/* Starts the thread that notifies the watchdog, and extends the start timeout until
+ * sr_systemd_ready. */
 void sr_systemd_start(void);
 /* Let `systemctl start` return. */
 void sr_systemd_ready(void);
-/* The node stops. Ask for @drain_ms on top of the usual time. */
+/* Reports shutdown, and extends the stop timeout by @drain_ms. */
 void sr_systemd_stopping(unsigned drain_ms);
-/* Send @message, in the form of sd_notify(3). Any thread may. */
+/* Sends @message in the format of sd_notify(3). Thread-safe. */
 void sr_systemd_notify(const char *message);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The TLS bundles of a node's ports. A node that starts anew within its process goes on with those
- * that it had: the files may hold what a reload has refused.
+ * Manages the TLS bundles of a node's ports. A node that restarts within its process keeps its
+ * bundles, because the files may hold what a reload has rejected.
  */
 #include <string.h>
 

@@ -1,21 +1,21 @@
-# When, and what may go: pure functions.
+# Schedule and retention rules: pure functions.
 strongroom_library(sr_backup_policy
     SOURCES erasure/readable.c retention.c revision_times.c schedule.c
     LINK sr_config)
-# What the admin port says of backups, without making any.
+# Backup metrics, which the admin port links without the jobs.
 strongroom_library(sr_backup_metrics
     SOURCES metrics.c
     LINK sr_base)
-# Claims and the record are changed through a table of functions: no consensus in here.
+# Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
     SOURCES audit_mover.c backup.c job.c job_complete.c job_due.c job_run.c prefix.c existence_check.c
         prune.c prune_remove.c scheduler.c prefix_select.c erasure/subject_keys.c erasure/subject_keys_sweep.c
     LINK sr_backup_policy sr_backup_metrics sr_restore)
-# What was shipped is restored, and compared.
+# Restore tests.
 strongroom_library(sr_restore_tests
     SOURCES restore_test/restore_test_results.c restore_test/restore_test_run.c restore_test/restore_tests.c
     LINK sr_backup_metrics sr_restore sr_config)
-# Both, for the daemon.
+# Connects both to the daemon.
 strongroom_library(sr_backups
     SOURCES backups.c
     LINK sr_backup_jobs sr_restore_tests)

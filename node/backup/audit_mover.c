@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The leader moves a segment as soon as its log is too large. Any other member does so if its own
- * log has been too large for half of claim_timeout_ms without a move.
+ * The leader moves a segment as soon as its audit log is too large. Any other member does so if its
+ * own log has been too large for half of claim_timeout without a move.
  */
 #include "node/backup/audit_mover.h"
 
@@ -70,17 +70,17 @@ struct move {
     uint64_t newest_ms;
 };
 
-/* The last entry that the backups at every target have. SR_REJECTED: this member cannot reach every
- * target. */
+/* Finds the last audit entry that is backed up at every target. SR_REJECTED: a target is missing
+ * from this member's configuration. */
 static int find_backed_up(const struct sr_config_backup *config,
                           const Strongroom__BackupCatalog *catalog, uint64_t *ret,
                           struct sr_err *err)
 {
     *ret = config->targets_count > 0 ? UINT64_MAX : 0;
     for (unsigned i = 0; i < config->targets_count; i++) {
-        uint64_t has = sr_backup_audit_until(catalog, config->targets[i].name,
-                                             config->incremental_interval_ms > 0);
-        *ret = has < *ret ? has : *ret;
+        uint64_t backed_up = sr_backup_audit_until(catalog, config->targets[i].name,
+                                                   config->incremental_interval_ms > 0);
+        *ret = backed_up < *ret ? backed_up : *ret;
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
         bool is_configured = false;
@@ -89,8 +89,8 @@ static int find_backed_up(const struct sr_config_backup *config,
         }
         if (!is_configured) {
             return sr_err_set(err, SR_REJECTED,
-                              "the target %s is not in this node's configuration: add it, or run "
-                              "`strongroom snapshot forget`",
+                              "target %s is not in this node's configuration: add it, or run "
+                              "`strongroom backup remove-target`",
                               catalog->chain[i]->target);
         }
     }
@@ -180,16 +180,16 @@ static int propose(const struct sr_backup_context *context, const struct move *m
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune moved = STRONGROOM__V1__AUDIT_PRUNE__INIT;
-    struct sr_buf mark = {0};
-    int status =
-        sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed, &mark, err);
-    moved.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
+    struct sr_buf prune_record = {0};
+    int status = sr_audit_prune_record_sign(&move->span.head, move->secret->signing_seed,
+                                            &prune_record, err);
+    moved.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};
     moved.newest_ms = move->newest_ms;
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     change.move = &moved;
     enum sr_api_error error =
         status == SR_OK ? context->env.audit(context->env.arg, &change) : SR_API_NONE;
-    sr_buf_close(&mark);
+    sr_buf_close(&prune_record);
     return error == SR_API_NONE ? status
                                 : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
@@ -210,7 +210,7 @@ static int move_segment(struct sr_audit_mover *mover, const Strongroom__BackupCa
     if (status == SR_OK &&
         sr_store_audit_span(context->store).base.number == move.span.head.number) {
         mover->base = move.span.head.number;
-        sr_log(SR_LOG_INFO, "audit", "entries moved to the backup targets",
+        sr_log(SR_LOG_INFO, "audit", "audit entries moved to the backup targets",
                "first=%" PRIu64 " last=%" PRIu64, move.span.base.number + 1, move.span.head.number);
     }
     sr_backup_secret_free(move.secret);
@@ -243,7 +243,7 @@ static void move_if_due(struct sr_audit_mover *mover, const Strongroom__BackupCa
     mover->moved_bytes = status == SR_OK ? bytes : 0;
     mover->move_ns = now_ns(mover) + (status == SR_OK ? 0 : wait_ns);
     if (status != SR_OK && status != SR_CLOSED) {
-        sr_log(SR_LOG_WARN, "audit", "cannot move entries to the backup targets, retrying",
+        sr_log(SR_LOG_WARN, "audit", "failed to move audit entries to the backup targets; retrying",
                "reason=\"%s\"", err.text);
     }
 }
@@ -281,7 +281,7 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
     struct expired expired = {.until = until};
     struct sr_err err = {0};
     char name[SR_TARGET_NAME_MAX];
-    /* Before the first backup, the folder may be that of another cluster with the same id. */
+    /* Before the first backup, the prefix may belong to another cluster with the same ID. */
     if (until <= at->deleted_until || now_ns(mover) < at->delete_ns ||
         sr_backup_newest(catalog, target, false) == NULL) {
         return;
@@ -293,13 +293,13 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
     for (size_t i = 0; status == SR_OK && i < expired.count; i++) {
         sr_audit_segment_name(&expired.segments[i], name);
         status = sr_target_remove(at->target, name, &err);
-        status = status == SR_NOT_FOUND ? SR_OK : status; /* another member was faster */
+        status = status == SR_NOT_FOUND ? SR_OK : status; /* already deleted by another member */
     }
     if (status == SR_OK && expired.count < DELETE_BATCH) {
         at->deleted_until = until;
     } else if (status != SR_OK && status != SR_CLOSED) {
         at->delete_ns = now_ns(mover) + DELETE_RETRY_MS * MS_NS;
-        sr_log(SR_LOG_WARN, "audit", "cannot delete expired entries at a target, retrying",
+        sr_log(SR_LOG_WARN, "audit", "failed to delete expired audit entries at a target; retrying",
                "target=%s reason=\"%s\"", target, err.text);
     }
 }

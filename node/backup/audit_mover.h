@@ -6,7 +6,7 @@
  *   read a segment ──► upload it to every target ──► read each copy back ──► propose the move
  *
  * It needs no claim: a segment that is uploaded twice, or whose move is never committed, does no
- * harm. Inside node/backup only; on a thread of its own; blocks.
+ * harm. Private to node/backup. Runs on its own thread, and blocks.
  */
 #ifndef SR_NODE_BACKUP_AUDIT_MOVER_H
 #define SR_NODE_BACKUP_AUDIT_MOVER_H
@@ -20,7 +20,7 @@ struct sr_audit_mover {
     struct sr_mover_target {
         struct sr_target *target;
         bool probed;
-        uint64_t deleted_until;       /* it has no segment that ends at or before this entry */
+        uint64_t deleted_until;       /* all segments up to this entry are deleted */
         uint64_t delete_ns;           /* the earliest time for the next attempt to delete */
     } targets[SR_BACKUP_TARGETS_MAX]; /* in the order of the configuration */
     uint64_t base;       /* of the log, when last seen, or after this member's last move */
@@ -34,7 +34,7 @@ int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_con
                         struct sr_err *err);
 /* Move one segment if that is due, and delete expired ones. A failure is logged and retried. */
 void sr_audit_mover_step(struct sr_audit_mover *mover);
-void sr_audit_mover_cancel(struct sr_audit_mover *mover); /* any thread */
-void sr_audit_mover_close(struct sr_audit_mover *mover);  /* may be repeated */
+void sr_audit_mover_cancel(struct sr_audit_mover *mover); /* thread-safe */
+void sr_audit_mover_close(struct sr_audit_mover *mover);  /* idempotent */
 
 #endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes one backup. The archive streams from the store through its digests to the target, without
- * a file on this node. Then the manifest is signed and uploaded; until then the backup does not
- * exist.
+ * Creates one backup. The archive is streamed from the store through its digests to the target,
+ * without a local file. Then the manifest is signed and uploaded, which completes the backup.
  */
 #include "node/backup/backup.h"
 
@@ -14,10 +13,10 @@
 
 #define DAY_MS UINT64_C(86400000)
 
-/* ---- Where the bytes go ---- */
+/* ---- Upload ---- */
 
-/* The name of the archive contains its revision, and only the archive's header tells that. So the
- * upload begins when the header is there. */
+/* The archive's name contains its revision, which is known only from its header. The upload
+ * therefore starts once the header has been written. */
 struct upload {
     struct sr_backup *backup;
     struct sr_target_put *handle;
@@ -53,8 +52,8 @@ static int upload_bytes(void *arg, const void *data, size_t size, struct sr_err 
     struct sr_backup *backup = upload->backup;
     if (atomic_load(backup->claim_lost) || atomic_load(&backup->context->stopping)) {
         return sr_err_set(err, SR_CLOSED, "%s",
-                          atomic_load(backup->claim_lost) ? "the claim is another member's by now"
-                                                          : "the node stops");
+                          atomic_load(backup->claim_lost) ? "backup claim lost to another member"
+                                                          : "node is shutting down");
     }
     if (backup->progress_bytes != NULL) {
         atomic_fetch_add_explicit(backup->progress_bytes, size, memory_order_relaxed);
@@ -127,8 +126,8 @@ static void fill_kept(const struct sr_backup *backup, uint64_t previous,
     manifest->kept = pointers;
 }
 
-/* The full backup that an incremental one builds on: the newest one that does not go beyond its
- * start. */
+/* Returns the base of an incremental backup: the newest full backup at or before its start
+ * revision. */
 static const Strongroom__BackupEntry *base_of(const struct sr_backup *backup)
 {
     const Strongroom__BackupEntry *found = NULL;
@@ -158,7 +157,7 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
         backup->newest_change_ms = chain->newest_change_ms; /* only the audit log has grown */
     }
     backup->finished_ms = context->env.wall_ms(context->env.arg);
-    if (backup->finished_ms < backup->started_ms) { /* the clock was set back meanwhile */
+    if (backup->finished_ms < backup->started_ms) { /* the clock moved backward */
         backup->finished_ms = backup->started_ms;
     }
     manifest->started_ms = backup->started_ms;
@@ -166,7 +165,7 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
     manifest->newest_change_ms = backup->newest_change_ms;
 }
 
-/* protobuf-c has no const, but does not write when it packs. */
+/* protobuf-c has no const fields, but packing does not modify them. */
 static char *unconst(const char *text)
 {
     union {
@@ -186,9 +185,9 @@ static bool is_configured(const struct sr_config_backup *config, const char *tar
     return false;
 }
 
-/* This target may have had another name. Nothing follows the backups of that name, so nothing else
- * would vouch for them once their key is a former one (decision 0041). Returns how many there are.
- */
+/* Lists the last manifests of targets that are no longer configured, which may be earlier names of
+ * this target. No later manifest links to them, so nothing else would authenticate them once their
+ * signing key is retired (decision 0041). Returns the count. */
 static size_t list_renamed(const struct sr_config_backup *config,
                            const Strongroom__BackupCatalog *catalog,
                            ProtobufCBinaryData digests[SR_BACKUP_RENAMED_MAX])
@@ -209,7 +208,8 @@ static size_t list_renamed(const struct sr_config_backup *config,
     return count;
 }
 
-/* Read the catalogue after the secret. So it already names the key that the secret has replaced. */
+/* Signs the manifest. The catalog is read after the secret, so it already lists the key that the
+ * secret replaced. */
 static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
                 const struct sr_backup_secret *secret, struct sr_buf *ret_file, struct sr_err *err)
 {
@@ -280,7 +280,7 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
     return status;
 }
 
-/* ---- Both ---- */
+/* ---- Creating a backup ---- */
 
 static int create_backup(struct sr_backup *backup, const struct sr_backup_secret *secret,
                          struct sr_err *err)
@@ -302,7 +302,7 @@ static int create_backup(struct sr_backup *backup, const struct sr_backup_secret
         backup->is_target_error = status != SR_OK;
     }
     if (status == SR_OK && atomic_load(backup->claim_lost)) {
-        status = sr_err_set(err, SR_CLOSED, "the claim is another member's by now");
+        status = sr_err_set(err, SR_CLOSED, "backup claim lost to another member");
     }
     if (status == SR_OK) {
         status = upload_manifest(backup, &digests, &keyring, err);
@@ -319,7 +319,7 @@ int sr_backup_create(struct sr_backup *backup, struct sr_err *err)
     struct sr_backup_secret *secret = NULL;
     int status = sr_store_backup_secret(context->store, &secret, err);
     if (status != SR_OK) {
-        return sr_err_set(err, SR_AGAIN, "the cluster has no archive secret yet");
+        return sr_err_set(err, SR_AGAIN, "the cluster has no backup secret yet");
     }
     backup->started_ms = context->env.wall_ms(context->env.arg);
     if (backup->config->object_lock_mode != SR_TARGET_LOCK_NONE) {
@@ -339,7 +339,7 @@ int sr_backup_create(struct sr_backup *backup, struct sr_err *err)
 
 void sr_backup_discard(const struct sr_backup *backup)
 {
-    sr_check(backup->is_uploaded); /* or its names may be those of another backup */
+    sr_check(backup->is_uploaded); /* otherwise its names may belong to another backup */
     struct sr_err ignored = {0};
     int status = sr_target_remove(backup->target, backup->manifest_name, &ignored);
     /* If the manifest cannot be removed, keep its archive too. Pruning removes both later. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One backup. The archive is uploaded while it is being made, and its manifest follows. A backup
- * exists only once its manifest does. Inside node/backup only; blocks.
+ * Creates one backup. The archive is uploaded while it is being written, and its manifest follows.
+ * A backup exists only once its manifest does. Private to node/backup; blocks.
  *
  *   store ──► archive ──► digests ──► target ......... NAME.sra
  *                 └── info ─────► manifest, signed ──► NAME.srm
@@ -19,18 +19,18 @@ struct sr_backup {
     const struct sr_config_target *config;
     struct sr_target *target;
     struct sr_key_uploader *keys;
-    const Strongroom__BackupCatalog *catalog; /* the backup catalogue, as of the claim */
+    const Strongroom__BackupCatalog *catalog; /* as of the claim */
     enum sr_archive_kind kind;
     uint64_t sequence;
-    uint64_t prefix_id;            /* the cluster id in its name */
-    int64_t since;                 /* changes */
-    atomic_bool *claim_lost;       /* another member has the claim now: stop */
+    uint64_t prefix_id;            /* the cluster ID in its object names */
+    int64_t since;                 /* incremental: the start revision, exclusive */
+    atomic_bool *claim_lost;       /* set when another member takes the claim; aborts */
     atomic_ullong *progress_bytes; /* counts the bytes that were sent; may be NULL */
 
     /* The result. */
     struct sr_archive_info info;
     uint8_t manifest_sha256[SR_MANIFEST_HASH_BYTES];
-    char archive_name[SR_OBJECT_NAME_BYTES_MAX]; /* "": the upload has not begun */
+    char archive_name[SR_OBJECT_NAME_BYTES_MAX]; /* "": the upload has not started */
     char manifest_name[SR_OBJECT_NAME_BYTES_MAX];
     uint64_t started_ms;
     uint64_t finished_ms;
@@ -40,14 +40,13 @@ struct sr_backup {
     bool is_target_error; /* the target failed, not this node */
 };
 
-/* Make the backup. The result fields must be zero before. After a failure, what was uploaded has
- * been removed, if the target allowed it.
- * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REJECTED and
- * !is_target_error: changes that are needed have been compacted away. SR_CLOSED: the node stops, or
- * the claim is lost. */
+/* Creates the backup. The result fields must be zeroed. On failure, uploaded objects are deleted if
+ * the target allows it. SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded.
+ * SR_REJECTED without is_target_error: required revisions have been compacted. SR_CLOSED: the node
+ * is shutting down, or the claim was lost. */
 int sr_backup_create(struct sr_backup *backup, struct sr_err *err);
 
-/* Remove a backup that must not count, the manifest first. Failures are ignored. */
+/* Deletes an uploaded backup that was not recorded, the manifest first. Failures are ignored. */
 void sr_backup_discard(const struct sr_backup *backup);
 
 #endif

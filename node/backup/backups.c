@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gives the scheduler and the restore tests their environment: clocks, this member's role, the
- * members of the cluster, and a way to propose changes.
+ * Provides the environment of the scheduler and the restore tests: clocks, this member's role, the
+ * membership, and a way to propose commands.
  */
 #include "node/backup/backups.h"
 
@@ -13,14 +13,14 @@
 #include "storage/state/cluster/cluster.h"
 
 #define CHANGE_TIMEOUT_MS 5000
-/* While the node stops, claims are given back only if that works at once. */
+/* During shutdown, claims are released only if that succeeds quickly. */
 #define LAST_CHANGE_TIMEOUT_MS 500
 
-/* What works for one configuration. Both parts are NULL if that has no backups. */
+/* The scheduler and restore tests of one configuration. Both are NULL if backups are disabled. */
 struct sr_backups_setup {
     struct sr_backup_scheduler *scheduler;
     struct sr_restore_tests *tests;
-    struct sr_backups_setup *older; /* stopped; pages may still be reading its metrics */
+    struct sr_backups_setup *older; /* stopped; the admin port may still read its metrics */
 };
 
 struct sr_backups {
@@ -55,7 +55,7 @@ static enum sr_backup_rank rank(void *arg)
     if (info.role != SR_ROLE_VOTER || info.leader == 0) {
         return SR_RANK_NONE;
     }
-    /* A single voter has nobody to leave the work to. */
+    /* A single voter has no follower to defer to. */
     return info.is_leader && info.voters > 1 ? SR_RANK_LEADER : SR_RANK_FOLLOWER;
 }
 
@@ -99,13 +99,12 @@ static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *cha
 static void on_full_backup(void *arg, const char *target, uint64_t sequence)
 {
     const struct sr_backups *backups = arg;
-    (void)
-        target; /* the restore test looks into the catalogue, which forgets nothing at a restart */
+    (void)target; /* restore tests read the catalog instead */
     (void)sequence;
     sr_restore_tests_wake(atomic_load(&backups->setup)->tests);
 }
 
-/* ---- Up and down ---- */
+/* ---- Lifecycle ---- */
 
 static int open_both(struct sr_backups *backups, const struct sr_config *config,
                      struct sr_backups_setup *setup, struct sr_err *err)
@@ -150,7 +149,7 @@ int sr_backups_prepare(struct sr_backups *backups, const struct sr_config *confi
     struct sr_backups_setup *setup = sr_zalloc(sizeof(*setup));
     if (config->backup != NULL && open_both(backups, config, setup, err) != SR_OK) {
         sr_backups_discard(setup);
-        return sr_err_prefix(err, "offsite");
+        return sr_err_prefix(err, "backup");
     }
     *ret = setup;
     return SR_OK;

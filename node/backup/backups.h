@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Connects the backup scheduler and the restore tests (scheduler.h, restore_tests.h) to this node.
- * They get what they need to know from consensus. They have a proposer of their own, so that a
- * claim never waits for a proposal of the controller.
+ * Connects the backup scheduler and the restore tests (scheduler.h, restore_tests.h) to this node
+ * and its consensus state. They have their own proposer, so that a claim never waits behind a
+ * proposal of the controller.
  */
 #ifndef SR_NODE_BACKUP_BACKUPS_H
 #define SR_NODE_BACKUP_BACKUPS_H
@@ -14,31 +14,30 @@
 
 struct sr_backups;
 
-/* Call this before consensus starts. Everything but @ret and @err must outlive the result.
- * Fails as sr_backup_scheduler_open and
- * sr_restore_tests_open. */
+/* Call this before consensus starts. All arguments but @ret and @err must outlive the result. Fails
+ * like sr_backup_scheduler_open and sr_restore_tests_open. */
 int sr_backups_open(const struct sr_config *config, const struct sr_datadir *dir,
                     struct sr_store *store, struct sr_origins *origins, struct sr_backups **ret,
                     struct sr_err *err);
 void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus);
-/* NULL is fine in these two. */
+/* Both accept NULL. */
 void sr_backups_stop(struct sr_backups *backups); /* before consensus stops */
-void sr_backups_free(struct sr_backups *backups); /* after that */
+void sr_backups_free(struct sr_backups *backups); /* after consensus stops */
 
-/* A reload, by one thread at a time between start and stop. Prepare changes nothing, and fails as
- * sr_backups_open. Then switch to its result, or discard that. A switch cuts off uploads that run,
- * and @config must outlive the backups then. */
+/* Configuration reload, by one thread at a time between start and stop. Prepare changes nothing and
+ * fails like sr_backups_open. Then either switch to its result or discard it. A switch aborts
+ * running uploads, and @config must then outlive @backups. */
 struct sr_backups_setup;
 int sr_backups_prepare(struct sr_backups *backups, const struct sr_config *config,
                        struct sr_backups_setup **ret, struct sr_err *err);
-/* Whether @setup has read other recovery keys than those in use. */
+/* Whether the recovery keys of @setup differ from those in use. */
 bool sr_backups_keys_differ(const struct sr_backups *backups, const struct sr_backups_setup *setup);
 void sr_backups_switch(struct sr_backups *backups, struct sr_backups_setup *setup);
-void sr_backups_discard(struct sr_backups_setup *setup); /* NULL is fine */
+void sr_backups_discard(struct sr_backups_setup *setup); /* accepts NULL */
 
-/* Any thread: same as sr_backup_scheduler_run_now. */
+/* Thread-safe. See sr_backup_scheduler_run_now. */
 unsigned sr_backups_run_now(struct sr_backups *backups);
-/* Any thread: what this node knows about targets, backups and restore tests. */
+/* Thread-safe. Returns this node's view of targets, backups, and restore tests. */
 void sr_backups_view(const struct sr_backups *backups, struct sr_backup_scheduler_view *ret);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What all backup jobs of a node share: its identity, its settings, and its environment. The
- * environment is a table of functions, so that tests control the time and the log. Inside
- * node/backup only.
+ * State shared by all backup jobs of a node: its identity, settings, and environment. The
+ * environment is a table of functions, so that tests can control the clock and the Raft log.
+ * Private to node/backup.
  */
 #ifndef SR_NODE_BACKUP_CONTEXT_H
 #define SR_NODE_BACKUP_CONTEXT_H
@@ -20,7 +20,7 @@
 enum sr_backup_rank {
     SR_RANK_NONE,     /* a learner, or without a leader: makes no backups */
     SR_RANK_FOLLOWER, /* makes backups */
-    SR_RANK_LEADER    /* makes backups only when no follower does, because it is busy */
+    SR_RANK_LEADER    /* makes backups only if no follower does, to limit its load */
 };
 
 /* All functions may be called on any thread. */
@@ -33,7 +33,7 @@ struct sr_backup_env {
     enum sr_api_error (*change)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */
     enum sr_api_error (*audit)(void *arg, const Strongroom__V1__AuditChange *change); /* likewise */
-    /* Called when a full backup is in the catalogue; may block. NULL: not called. */
+    /* Called when a full backup is recorded in the catalog; may block. Optional. */
     void (*on_full_backup)(void *arg, const char *target, uint64_t sequence);
     void *arg;
 };

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks that the backups still exist. Every member looks from time to time, so a deletion is
- * noticed within minutes, and not when somebody needs the backup. Missing backups are marked in
- * the catalogue. That raises an alert, and a full backup is due at once. If they come back, for
- * example because a disk is mounted again, the mark is removed.
+ * Checks that the backups still exist. Every member polls the target, so a deletion is noticed
+ * within minutes instead of at restore time. Missing backups are flagged in the catalog, which
+ * raises an alert and makes a full backup due immediately. If they reappear, for example because a
+ * disk is remounted, the flag is cleared.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -12,13 +12,13 @@
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 
-/* How often to look, as a multiple of claim_timeout_ms. */
+/* The check interval, as a multiple of claim_timeout. */
 #define CHECK_INTERVAL_FACTOR 10
 
 struct seen {
     const Strongroom__BackupCatalog *catalog;
     const char *target;
-    unsigned *types; /* for each entry of the record: which of its objects exist, as bits */
+    unsigned *types; /* for each catalog entry: which of its objects exist, as bits */
 };
 
 static int each_full(void *arg, const struct sr_target_object *object, struct sr_err *err)
@@ -52,10 +52,10 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
     report.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
     sr_count(&job->metrics.missing_detected, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "backup",
-           missing ? "what was shipped is not there any more" : "what was missing is there again",
+           missing ? "backup is missing from the target" : "missing backup has reappeared",
            "target=%s kind=%c sequence=%" PRIu64 " revision=%" PRId64, job->config->name, job->kind,
            sequence, incremental_until);
-    (void)job_propose(job, &change); /* if this fails, the next look tries again */
+    (void)job_propose(job, &change); /* retried at the next check */
 }
 
 static void check_full_backups(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
@@ -95,9 +95,9 @@ static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t pre
     return missing;
 }
 
-/* Check the last incremental backup, because the next one builds on it. Where much is written, that
- * one is younger than any deletion. So check also the one that was the last at the look before, if
- * the newest state still needs it. */
+/* Checks the last incremental backup, because the next one builds on it. On a busy cluster that one
+ * is newer than any deletion, so also checks the one that was last at the previous check, if
+ * restoring the newest state still needs it. */
 static void check_incrementals(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                                const Strongroom__BackupChain *chain, uint64_t prefix_id)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides whether this member makes a backup that is due (job_due.c), claims it, and renews the
- * claim. backup.c makes it, and job_run.c handles success and failure.
+ * Decides whether this member makes a backup that is due, claims it, and renews the claim.
+ * job_run.c runs the backup and handles the outcome.
  */
 #include "node/backup/job.h"
 
@@ -20,7 +20,7 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
     struct sr_target_config target = sr_config_target_of(context->config, config);
     *job = (struct sr_backup_job){.context = context, .config = config, .kind = kind};
     sr_random_bytes(&job->token, sizeof(job->token));
-    job->token |= 1; /* 0 means nobody */
+    job->token |= 1; /* 0 is reserved */
     int status = sr_target_open(&target, &job->target, err);
     job->keys =
         (struct sr_key_uploader){.context = context, .config = config, .target = job->target};
@@ -29,7 +29,7 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
             sr_config_open_subject_keys(context->config, config, &job->keys.separate_target, err);
     }
     if (status != SR_OK) {
-        sr_err_prefix(err, "offsite target %s", config->name);
+        sr_err_prefix(err, "backup target %s", config->name);
     }
     return status;
 }
@@ -41,7 +41,7 @@ void sr_backup_job_close(struct sr_backup_job *job)
     job->target = job->keys.separate_target = NULL;
 }
 
-/* ---- Whose is it? ---- */
+/* ---- Claims ---- */
 
 static uint64_t timeout_ns(const struct sr_backup_job *job)
 {
@@ -54,8 +54,8 @@ static bool holds_claim(const struct sr_backup_job *job, const Strongroom__Backu
            claim->token == job->token;
 }
 
-/* Whether we may claim now. The claim may be free, or belong to a removed member, to ourselves
- * before a restart, or to a member that no longer renews it. */
+/* Whether this member may claim the backup: the claim is free, or is held by a removed member, by
+ * this member before a restart, or by a member that no longer renews it. */
 static bool can_claim(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                       enum sr_backup_rank rank)
 {
@@ -106,13 +106,13 @@ static bool claim(struct sr_backup_job *job, const Strongroom__BackupClaim *befo
         return false;
     }
     if (error != SR_API_NONE) {
-        sr_log(SR_LOG_DEBUG, "backup", "no claim", "target=%s kind=%c reason=\"%s\"",
+        sr_log(SR_LOG_DEBUG, "backup", "failed to claim backup", "target=%s kind=%c reason=\"%s\"",
                job->config->name, job->kind, sr_api_error_text(error));
         return false;
     }
     if (before != NULL) {
         sr_count(&job->metrics.takeovers, 1);
-        sr_log(SR_LOG_WARN, "backup", "took over",
+        sr_log(SR_LOG_WARN, "backup", "took over backup claim",
                "target=%s kind=%c from=%016" PRIx64 " sequence=%" PRIu64, job->config->name,
                job->kind, before->member_id, before->sequence);
     }
@@ -132,7 +132,7 @@ static Strongroom__BackupCatalog *load_catalog(const struct sr_backup_job *job)
     return catalog;
 }
 
-/* Our claim in the catalogue, or NULL. Free *ret in any case. */
+/* Returns this job's claim in the catalog, or NULL. The caller always frees *ret. */
 static const Strongroom__BackupClaim *held_claim(const struct sr_backup_job *job,
                                                  Strongroom__BackupCatalog **ret)
 {
@@ -142,7 +142,7 @@ static const Strongroom__BackupClaim *held_claim(const struct sr_backup_job *job
     return holds_claim(job, held) ? held : NULL;
 }
 
-/* Decide where the backup goes. False: that failed. */
+/* Selects the prefix for the claimed backup. Returns false on failure. */
 static bool select_claimed_prefix(struct sr_backup_job *job)
 {
     struct sr_err err = {0};
@@ -207,9 +207,9 @@ void sr_backup_job_step(struct sr_backup_job *job)
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-/* Whether the backup makes progress. A job may hang in a system call that nothing can end, on a
- * mount whose server is gone. Then its claim is not renewed. If the job ever continues, it finds
- * that the claim is lost. */
+/* Whether the backup is making progress. A job can hang in an uninterruptible system call, for
+ * example on a mount whose server is down. Its claim is then not renewed, and if the job ever
+ * resumes, it finds the claim lost. */
 static bool is_progressing(struct sr_backup_job *job, bool idle)
 {
     unsigned long long bytes = sr_target_moved_bytes(job->target);
@@ -228,7 +228,7 @@ static void abandon_claim(struct sr_backup_job *job)
 {
     atomic_store(&job->claim_number, 0);
     atomic_store(&job->claim_lost, true);
-    sr_log(SR_LOG_ERROR, "backup", "a shipment does not get on, and is left to other members",
+    sr_log(SR_LOG_ERROR, "backup", "backup stalled; letting the claim expire",
            "target=%s kind=%c minutes=%" PRIu64, job->config->name, job->kind,
            SR_BACKUP_JOB_STALL_MS / 60000);
 }
@@ -251,14 +251,14 @@ void sr_backup_job_renew(struct sr_backup_job *job)
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW;
     change.renew = &renew;
     renew.number = number;
-    /* If the job has ended its claim meanwhile, the number has changed. */
+    /* If the job has released its claim in the meantime, the number has changed. */
     if (job_propose(job, &change) == SR_API_BACKUP_CLAIM_LOST &&
         atomic_compare_exchange_strong(&job->claim_number, &number, 0)) {
         atomic_store(&job->claim_lost, true);
     }
 }
 
-/* ---- How far it is ---- */
+/* ---- Lag ---- */
 
 static uint64_t chain_end(const Strongroom__BackupCatalog *catalog, const char *name,
                           enum sr_archive_kind kind)
@@ -280,7 +280,7 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
     uint64_t now_ms = context->env.wall_ms(context->env.arg);
     uint64_t written_ms = sr_time_samples_time_after(context->samples, since);
     if (written_ms == 0 || !sr_time_samples_cover(context->samples, since)) {
-        /* It was written before this node looked, but not before the last backup. */
+        /* It was written before this node's first sample, but after the last backup. */
         uint64_t incremental_ms = chain_end(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
         written_ms = incremental_ms > 0 ? incremental_ms
                                         : chain_end(catalog, job->config->name, SR_ARCHIVE_FULL);

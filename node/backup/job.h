@@ -4,24 +4,24 @@
  * target waits for another, and no incremental backup for a full one. Every node runs all jobs. A
  * claim in the replicated log decides which node makes the backup:
  *
- *              a backup is due, and the claim is free or no longer renewed
- *     resting ────────────────────────────────────────────► claiming ──refused──► resting
- *        ▲                                                      │ granted
- *        │   the backup is complete or has failed               ▼
- *        └───────────────────────────────────────────────── backing up
+ *           a backup is due, and the claim is free or no longer renewed
+ *     idle ────────────────────────────────────────────► claiming ──rejected──► idle
+ *      ▲                                                    │ granted
+ *      │   the backup is complete or has failed             ▼
+ *      └─────────────────────────────────────────────── backing up
  *
- * A follower claims as soon as a backup is due. The leader waits for half of claim_timeout_ms, in
- * case a follower does it. If a member dies, its claim is not renewed; after claim_timeout_ms
- * another member takes over, and makes the backup at once.
+ * A follower claims as soon as a backup is due. The leader waits for half of claim_timeout, so that
+ * a follower can go first. If a member dies, its claim is not renewed; after claim_timeout another
+ * member takes over and starts the backup immediately.
  *
- * Each claim gets a new sequence number, which is part of the names at the target. So a member
- * that has lost its claim without knowing it never overwrites the backups of its successor.
+ * Each claim gets a new sequence number, which is part of the object names. A member that has lost
+ * its claim without noticing therefore never overwrites the backups of its successor.
  *
  * For incremental backups a member keeps its claim from one to the next, unless it becomes the
  * leader.
  *
- * Inside node/backup only. sr_backup_job_step and what it calls run on the job's own thread.
- * sr_backup_job_renew and sr_backup_job_measure run on the keeper's thread. The rest: any thread.
+ * Private to node/backup. sr_backup_job_step runs on the job's thread; sr_backup_job_renew and
+ * sr_backup_job_measure run on the renewer thread. The rest may run on any thread.
  */
 #ifndef SR_NODE_BACKUP_JOB_H
 #define SR_NODE_BACKUP_JOB_H
@@ -46,30 +46,30 @@ struct sr_backup_job {
     atomic_bool requested;      /* full: make a backup now, due or not */
     atomic_llong needed_after;  /* full: make one unless there is one of a later revision */
 
-    /* Only for the keeper's thread. */
-    unsigned long long progress_bytes; /* bytes that the target had moved at the last progress, */
-    uint64_t progress_ns;              /* and when that was; 0: no backup runs */
+    /* Only for the renewer thread. */
+    unsigned long long progress_bytes; /* bytes transferred at the last progress */
+    uint64_t progress_ns;              /* time of the last progress; 0: no backup is running */
 
     /* Only for the job's thread. */
-    uint64_t token; /* marks our claims */
+    uint64_t token; /* identifies this job's claims */
     struct sr_backup_watch watch;
     uint64_t failed_sequence; /* a backup with this sequence failed; never use it again */
     bool probed;
-    atomic_bool compacted; /* incremental: the next changes have been compacted away */
+    atomic_bool compacted; /* incremental: the next revisions have been compacted */
     unsigned consecutive_failures;
     uint64_t not_before_ns;       /* after a failure */
     uint64_t due_since_ns;        /* 0: nothing is due */
-    uint64_t last_attempt_ns;     /* changes */
+    uint64_t last_attempt_ns;     /* incremental only */
     uint64_t checked_ns;          /* when we last checked that the backups still exist */
     uint64_t checked_sequence;    /* of the last incremental backup at that time */
     int64_t checked_revision;     /* likewise */
-    uint64_t seen_sequence;       /* full: the newest in the catalogue, */
-    uint64_t seen_ns;             /* and since when this node has known it */
-    bool keys_checked;            /* full: we know for which keys the newest one is encrypted */
+    uint64_t seen_sequence;       /* full: the newest in the catalog */
+    uint64_t seen_ns;             /* when this node first saw it */
+    bool keys_checked;            /* full: the newest one's recovery keys have been checked */
     uint64_t stale_keys_sequence; /* full: up to this sequence they are encrypted for other keys */
 };
 
-/* If nothing of a backup moves for this long, it is left to other members. */
+/* A backup that transfers nothing for this long is abandoned to other members. */
 #define SR_BACKUP_JOB_STALL_MS (UINT64_C(20) * 60 * 1000)
 
 /* Open the target without connecting to it. SR_INVALID, SR_REJECTED. */
@@ -82,11 +82,11 @@ void sr_backup_job_close(struct sr_backup_job *job);
 void sr_backup_job_step(struct sr_backup_job *job);
 /* Renew our claim, if there is one, and its backup makes progress. */
 void sr_backup_job_renew(struct sr_backup_job *job);
-/* Measure how far this target is behind the store, and set the metrics. */
+/* Measures the target's lag behind the store and updates the metrics. */
 void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
-/* prune.c: remove backups that need not be kept any more, first from the catalogue, then from the
- * target. A failure is logged, and the next backup tries again. */
+/* prune.c: deletes expired backups, first from the catalog, then from the target. A failure is
+ * logged, and pruning is retried after the next backup. */
 void sr_backup_job_prune(struct sr_backup_job *job);
 
 #endif

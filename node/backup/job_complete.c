@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Enters a finished backup into the catalogue. A proposal can succeed without an answer, so the
- * catalogue on this node has the last word.
+ * Records a finished backup in the catalog. A proposal can commit although no result arrives, so
+ * the local catalog decides the outcome.
  */
 #include <string.h>
 
@@ -98,7 +98,7 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
             return sr_err_set(err, SR_REJECTED, "%s", sr_api_error_text(error));
         }
         if (error == SR_API_STOPPED || job_is_stopping(job)) {
-            return sr_err_set(err, SR_CLOSED, "the node stops");
+            return sr_err_set(err, SR_CLOSED, "node is shutting down");
         }
         job_pause();
     }

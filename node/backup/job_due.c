@@ -29,9 +29,9 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
     return true;
 }
 
-/* Whether @newest has been known here for a whole interval of the schedule, although its time is in
- * the future. Then a clock was or is wrong. A backup is due, or there would be none until that
- * time. */
+/* Whether @newest is dated in the future and has been in the catalog for an entire schedule
+ * interval. Then some clock was or is wrong, and without this check no backup would be due until
+ * that date. */
 static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__BackupEntry *newest,
                                    uint64_t wall_ms)
 {
@@ -52,10 +52,10 @@ static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__Back
            memcmp(chain->keys.data, job->context->recovery_keys_id, SR_KEY_ID_BYTES) == 0;
 }
 
-/* Whether the recovery keys have changed since @newest, or since the incremental backups after it.
- * People who only have the new keys could not restore those. Each member checks this once after its
- * start, and when another begins to use the new keys. So members whose configurations always differ
- * do not make full backups in turns. */
+/* Whether the recovery keys have changed since @newest or the incremental backups after it, which
+ * the new keys alone could not restore. Each member checks once after startup, and again when
+ * another member starts to use the new keys. Members whose configurations permanently differ
+ * therefore do not trigger full backups alternately. */
 static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                              const Strongroom__BackupEntry *newest)
 {
@@ -84,7 +84,7 @@ static bool is_newest_lost(const struct sr_backup_job *job,
            (incremental != NULL && incremental->since_revision > newest->revision);
 }
 
-/* A restore looks for entries of the audit log only behind a full backup that has some. */
+/* A restore recovers audit entries only if its full backup has some. */
 static bool is_audit_missing(const struct sr_backup_job *job,
                              const Strongroom__BackupCatalog *catalog)
 {
@@ -102,8 +102,9 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
            (newest != NULL &&
             (newest->revision <= atomic_load(&job->needed_after) ||
              is_newest_lost(job, catalog, newest) || is_audit_missing(job, catalog) ||
-             !sr_backup_can_decrypt(catalog, newest) || /* a new one is signed with the current key,
-                                                         * and names the others */
+             !sr_backup_can_decrypt(
+                 catalog,
+                 newest) || /* a new one is signed with the current key and links to the others */
              are_keys_changed(job, catalog, newest))) ||
            sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->started_ms, wall_ms);
 }

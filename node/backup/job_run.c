@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs one backup of a job, from the claim to the catalogue:
+ * Runs one backup of a job, from the claim to the catalog:
  *
- *   probe (once) ──► backup ──► complete ──► tidy (full)
- *       └──────────────┴──────────┴──► fail: the claim ends, and others may try at once
+ *   probe (once) ──► backup ──► record ──► clean up (full)
+ *       └──────────────┴──────────┴──► fail: release the claim, so that others can retry
  */
 #include <inttypes.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 
-/* Unfinished uploads that are older than this belong to nobody any more. */
+/* Incomplete uploads older than this are considered abandoned. */
 #define CLEAN_AGE_MS UINT64_C(86400000)
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000
@@ -39,9 +39,9 @@ static enum sr_backup_job_reason reason_of(int status)
     }
 }
 
-/* ---- Failing ---- */
+/* ---- Failures ---- */
 
-/* Copy as much of @text as fits, without cutting a character in two. */
+/* Copies as much of @text as fits, without splitting a UTF-8 character. */
 static void copy_truncated(char *out, size_t size, const char *text)
 {
     size_t length = strnlen(text, size - 1);
@@ -52,7 +52,7 @@ static void copy_truncated(char *out, size_t size, const char *text)
     out[length] = 0;
 }
 
-/* End the claim, so that another member may try at once. */
+/* Releases the claim, so that another member can retry immediately. */
 static void release_claim(struct sr_backup_job *job, uint64_t number, const char *reason)
 {
     const struct sr_backup_context *context = job->context;
@@ -77,7 +77,7 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
     job->not_before_ns =
         context->env.monotonic_ns(context->env.arg) + (wait_ns << job->consecutive_failures);
     job->consecutive_failures += job->consecutive_failures < 6 ? 1 : 0;
-    sr_log(SR_LOG_WARN, "backup", "shipment failed", "target=%s kind=%c class=%s reason=\"%s\"",
+    sr_log(SR_LOG_WARN, "backup", "backup failed", "target=%s kind=%c class=%s reason=\"%s\"",
            job->config->name, job->kind, sr_backup_job_reason_text(reason), text);
 }
 
@@ -97,9 +97,9 @@ void job_fail(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
     release_claim(job, claim->number, err->text);
 }
 
-/* ---- Before it ---- */
+/* ---- Preparation ---- */
 
-/* Once: check that the target is what the configuration says. */
+/* Checks once that the target matches its configuration. */
 static int probe(struct sr_backup_job *job, struct sr_err *err)
 {
     if (job->probed) {
@@ -110,8 +110,7 @@ static int probe(struct sr_backup_job *job, struct sr_err *err)
     return status;
 }
 
-/* An archive contains what has been flushed. So wait until everything that is applied now is
- * flushed. */
+/* Waits until everything applied so far is flushed, since an archive contains only flushed data. */
 static void await_flush(const struct sr_backup_job *job)
 {
     uint64_t requested = sr_store_applied_index(job->context->store);
@@ -122,10 +121,10 @@ static void await_flush(const struct sr_backup_job *job)
     }
 }
 
-/* ---- After it ---- */
+/* ---- Cleanup ---- */
 
-/* Remove unfinished uploads of killed processes, and backups that need not be kept. If the target
- * is full, this makes room for the next backup. */
+/* Deletes incomplete uploads of killed processes, and expired backups. If the target is full, this
+ * frees space for the next backup. */
 static void clean_up(struct sr_backup_job *job, uint64_t prefix_id)
 {
     const char *name = job->config->name;
@@ -135,16 +134,16 @@ static void clean_up(struct sr_backup_job *job, uint64_t prefix_id)
     sr_object_prefix(prefix_id, job->kind, prefix);
     prefix[strcspn(prefix, "/") + 1] = 0; /* covers full and incremental backups */
     if (sr_target_clean(job->target, prefix, CLEAN_AGE_MS, &count, &err) != SR_OK) {
-        sr_log(SR_LOG_WARN, "backup", "cannot clean, ignoring", "target=%s reason=\"%s\"", name,
-               err.text);
+        sr_log(SR_LOG_WARN, "backup", "failed to clean up incomplete uploads; ignoring",
+               "target=%s reason=\"%s\"", name, err.text);
     } else if (count > 0) {
-        sr_log(SR_LOG_INFO, "backup", "unfinished uploads ended", "target=%s count=%" PRIu64, name,
-               count);
+        sr_log(SR_LOG_INFO, "backup", "incomplete uploads aborted", "target=%s count=%" PRIu64,
+               name, count);
     }
     sr_backup_job_prune(job);
 }
 
-/* ---- All of it ---- */
+/* ---- Running ---- */
 
 static void record_success(struct sr_backup_job *job, const struct sr_backup *backup)
 {
@@ -155,15 +154,15 @@ static void record_success(struct sr_backup_job *job, const struct sr_backup *ba
     sr_gauge_set(&job->metrics.last_duration_ms, (int64_t)duration_ms);
     job->consecutive_failures = 0;
     atomic_store(&job->compacted, false);
-    sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "backup", "shipped",
+    sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "backup", "backup completed",
            "target=%s kind=%c sequence=%" PRIu64 " since=%" PRId64 " revision=%" PRId64
            " bytes=%" PRIu64 " duration_ms=%" PRIu64,
            job->config->name, job->kind, backup->sequence, backup->info.header.since,
            backup->info.header.revision, backup->info.bytes, duration_ms);
 }
 
-/* Enter the backup into the catalogue. If it does not get in, remove it from the target. But keep
- * it if an earlier proposal may have succeeded unnoticed: later backups may build on it. */
+/* Records the backup in the catalog, or deletes it from the target if it is rejected. It is kept if
+ * an earlier proposal may have committed unnoticed, because later backups may build on it. */
 static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
     const struct sr_backup_context *context = job->context;
@@ -181,7 +180,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
             sr_backup_discard(backup);
         }
         fail_backup(job, backup, number, SR_BACKUP_CATALOG, &err);
-        sr_backup_job_prune(job); /* the catalogue may be full */
+        sr_backup_job_prune(job); /* the catalog may be full */
     } else {
         atomic_store(&job->claim_number, 0);
     }
@@ -194,12 +193,12 @@ static bool is_compacted(const struct sr_backup_job *job, const struct sr_backup
     return job->kind == SR_ARCHIVE_INCREMENTAL && status == SR_REJECTED && !backup->is_target_error;
 }
 
-/* The backup failed before it was in the catalogue. */
+/* Handles a backup that failed before it was recorded in the catalog. */
 static void abort_backup(struct sr_backup_job *job, const struct sr_backup *backup, uint64_t number,
                          int status, const struct sr_err *err)
 {
     if (job_is_stopping(job)) {
-        release_claim(job, number, "the member that shipped it stops");
+        release_claim(job, number, "the member running the backup shut down");
     } else if (atomic_load(&job->claim_lost)) {
         fail_backup(job, backup, number, SR_BACKUP_CLAIM, err);
     } else if (is_compacted(job, backup, status)) {
@@ -221,8 +220,8 @@ static bool is_empty_backup(const struct sr_backup_job *job, const struct sr_bac
            (status == SR_NOT_FOUND || status == SR_INVALID); /* not flushed yet */
 }
 
-/* Whether to start a new chain at the newest full backup. This is needed when the changes after the
- * last incremental one have been compacted away, and possible when the full one is newer. */
+/* Whether to start a new chain at the newest full backup. This is needed when the revisions after
+ * the last incremental backup have been compacted, and possible when the full one is newer. */
 static bool restart_chain(struct sr_backup_job *job, struct sr_backup *backup, int status)
 {
     int64_t rejected_since = backup->since;
@@ -253,7 +252,7 @@ static int run_backup(struct sr_backup_job *job, struct sr_backup *backup, uint6
     return status;
 }
 
-/* If somebody asks for a full backup, it must contain everything up to that moment. */
+/* A requested full backup must contain everything written before the request. */
 static int run_full_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
     bool requested = atomic_exchange(&job->requested, false);
@@ -288,8 +287,7 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
         return;
     }
     if (claim->sequence == job->failed_sequence) {
-        release_claim(job, claim->number,
-                      "what it shipped failed, and the claim was not given back");
+        release_claim(job, claim->number, "the backup failed, and its claim was not released");
         return;
     }
     atomic_store(&job->metrics.progress_bytes, 0);

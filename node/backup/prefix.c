@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds out who owns what is at a target. A manifest shows it by its signature, and an archive
- * without a manifest by the key that encrypted it.
+ * Determines which cluster owns the objects at a target: for a manifest by its signature, and for
+ * an archive without a manifest by the key that encrypted it.
  */
 #include "node/backup/prefix.h"
 
@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "storage/encryption/signed.h"
 
-/* ---- One ---- */
+/* ---- Single backups ---- */
 
 int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
                          const Strongroom__BackupCatalog *catalog, const char *target_name,
@@ -34,7 +34,7 @@ int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts 
     }
     sr_manifest_free(manifest);
     sr_free(data);
-    /* If we may not read it, it is somebody else's. */
+    /* An object that cannot be read counts as foreign. */
     return status == SR_NOT_FOUND || status == SR_REJECTED || status == SR_LIMIT || status == SR_IO
                ? SR_OK
                : status;
@@ -49,7 +49,7 @@ static int append_head(void *arg, const void *data, size_t size, struct sr_err *
 {
     struct head *head = arg;
     if (size > sizeof(head->data) - head->size) {
-        return sr_err_set(err, SR_LIMIT, "more than was asked for");
+        return sr_err_set(err, SR_LIMIT, "received more bytes than requested");
     }
     memcpy(head->data + head->size, data, size);
     head->size += size;
@@ -69,12 +69,12 @@ bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_p
            sr_backup_is_own_archive(catalog, (struct sr_bytes){head.data, head.size});
 }
 
-/* ---- The result of a restore test ---- */
+/* ---- Restore test results ---- */
 
 #define TESTERS_MAX (1 + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
 
-/* Who may sign results: the cluster, with its current and former keys, and machines with one of its
- * recovery keys. */
+/* Lists the keys that may sign results: the cluster's current and retired keys, and its recovery
+ * keys. */
 static size_t list_tester_keys(const Strongroom__BackupCatalog *catalog,
                                const struct sr_backup_context *context,
                                uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES])
@@ -111,7 +111,7 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
     return is_own;
 }
 
-/* ---- All ---- */
+/* ---- Scanning a prefix ---- */
 
 #define SCANNED_MAX 1024
 
@@ -138,8 +138,8 @@ static int scan_object(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
-/* Whether the newest changes at @prefix_id are somebody else's. They may outlive their full
- * backups. */
+/* Checks whether the newest incremental backup at @prefix_id is foreign. Incremental backups can
+ * outlive their full backups. */
 static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
                                    const Strongroom__BackupCatalog *catalog, bool *ret_foreign,
                                    struct sr_err *err)
@@ -160,8 +160,8 @@ static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
     return status;
 }
 
-/* Full backups are checked. The incremental ones belong to the same owner, and are looked at when
- * there is no full one. */
+/* Checks the full backups. Incremental ones have the same owner, and are checked only if there is
+ * no full one. */
 int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
                    const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,
                    struct sr_err *err)
@@ -180,7 +180,7 @@ int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive
         ret->has_foreign = owner == SR_OWNER_FOREIGN;
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
-        /* Somebody has begun to make backups here, perhaps just now. */
+        /* A cluster has started a backup here, which may still be running. */
         ret->has_foreign = !sr_prefix_is_own_archive(target, &scan->last, catalog);
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && ret->highest == 0) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides where a new chain goes, and with which sequence it begins (prefix.h). The member with the
- * claim finds it out, and writes it into the catalogue, so that it stays the same for all members.
+ * Selects the prefix and first sequence of a new chain (prefix.h). The claim holder scans the
+ * target and records the choice in the catalog, so that all members use the same one.
  */
 #include <inttypes.h>
 
@@ -24,7 +24,7 @@ static int propose_prefix(const struct sr_backup_job *job, const Strongroom__Bac
     return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
-/* Move the chain to a place of its own, under a random id that nobody else has. */
+/* Moves the chain to its own prefix, with a random ID. */
 static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                              uint64_t foreign_id, struct sr_err *err)
 {
@@ -33,7 +33,8 @@ static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__
     prefix_id |= 1;
     int status = propose_prefix(job, claim, prefix_id, 0, err);
     if (status == SR_OK) {
-        sr_log(SR_LOG_WARN, "backup", "another cluster has shipped there: this one ships beside it",
+        sr_log(SR_LOG_WARN, "backup",
+               "target contains backups of another cluster; using a separate prefix",
                "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id,
                prefix_id);
     }

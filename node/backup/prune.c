@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Removes backups that need not be kept. The catalogue forgets them first. Then the proof, the
- * manifest and the archive are removed, in this order, each only when the one before is gone.
- * After a crash every backup is either complete or in no catalogue, and the next run removes the
- * latter.
+ * Deletes expired backups. They are removed from the catalog first. Then the restore test result,
+ * the manifest, and the archive are deleted in this order, each only once the previous one is gone.
+ * After a crash every backup is either complete or absent from the catalog, and the next run
+ * deletes the latter.
  *
  *   full backups         those that the retention rules do not keep
  *   incremental backups  the oldest, if no restore needs them (retention.h) and they are older
  *                        than incremental_days
- *   strays               full backups that are in no catalogue, because their claim was lost
+ *   orphans              full backups that are not in the catalog, because their claim was lost
  *
- * Backups that another key signed, or that are older than our chain, are never touched.
+ * Backups that another key signed, or that are older than this cluster's chain, are never touched.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -26,7 +26,7 @@
 
 #define DAY_MS UINT64_C(86400000)
 
-/* ---- What is there ---- */
+/* ---- Listing ---- */
 
 /* For each backup in the list: which of its objects exist. */
 struct listing {
@@ -52,11 +52,12 @@ static int each_listed(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
-/* Mark backups that somebody else has removed, so that they do not count in the retention rules.
- * Trust the listing only if it contains the newest backup, which has just been made.
+/* Flags backups that were deleted externally, so that they do not count in the retention rules. The
+ * listing is trusted only if it contains the newest backup, which has just been made.
  *
- * If our clock is fast, backups must not look older than they are. Pruning follows a new backup. So
- * the time at the target is that of its newest object, and an earlier time than ours wins. */
+ * A fast local clock must not make backups appear older than they are. Since pruning follows a new
+ * backup, the newest object's timestamp is the target's current time; the earlier of the two times
+ * is used. */
 static void mark_missing(struct prune *prune)
 {
     static const unsigned both = 1u << SR_OBJECT_ARCHIVE | 1u << SR_OBJECT_MANIFEST;
@@ -110,9 +111,8 @@ static bool is_locked(const struct prune *prune, const struct sr_target_object *
            object->modified_ms + config->object_lock_days * DAY_MS >= prune->now_ms;
 }
 
-/* Backups up to this sequence are older than our chain. They were found when the chain began. Or
- * the target's name had been forgotten, and came back while some members could not yet record what
- * they found. */
+/* Backups up to the returned sequence predate this cluster's chain: they were found when the chain
+ * started, or belong to a target that was removed and added again. */
 static uint64_t chain_start(const struct prune *prune, enum sr_archive_kind kind)
 {
     const Strongroom__BackupChain *chain =
@@ -125,8 +125,8 @@ static uint64_t chain_start(const struct prune *prune, enum sr_archive_kind kind
     return is_after && removed > chain->first_sequence ? removed : chain->first_sequence;
 }
 
-/* Select strays: full backups that are in no catalogue, but between others of our chain. Nobody
- * will ever complete them. */
+/* Selects orphans: full backups within this cluster's chain that are not in the catalog and will
+ * never be completed. */
 static int each_orphan(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     (void)err;
@@ -143,7 +143,7 @@ static int each_orphan(void *arg, const struct sr_target_object *object, struct 
     return is_orphan && !is_locked(prune, object) ? prune_add_to_batch(batch, &parts) : SR_OK;
 }
 
-/* ---- Changes ---- */
+/* ---- Incremental backups ---- */
 
 static bool is_expired(const struct prune *prune, const struct sr_target_object *object)
 {
@@ -152,9 +152,9 @@ static bool is_expired(const struct prune *prune, const struct sr_target_object 
            !is_locked(prune, object);
 }
 
-/* Incremental backups are listed from the oldest on, and the first one to keep ends the listing.
- * Among them may be backups that were made under another name of the target, with sequences and
- * revisions of their own. */
+/* Incremental backups are listed oldest first, and the listing stops at the first one to keep. It
+ * may include backups made under another name of the target, with their own sequences and
+ * revisions. */
 static int each_incremental(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     (void)err;
@@ -180,8 +180,7 @@ static int each_incremental(void *arg, const struct sr_target_object *object, st
     }
     prune->incremental_before = parts.sequence + 1;
     prune->incremental_revision = parts.revision;
-    /* Older ones are already out of the catalogue: a process was killed before it had removed
-     * them. */
+    /* Older ones are already out of the catalog: a process was killed before it deleted them. */
     if (parts.type == SR_OBJECT_ARCHIVE && parts.sequence >= chain->oldest_sequence) {
         prune->incremental_objects++;
         prune->incremental_bytes += object->size;
@@ -217,9 +216,9 @@ static void find_incrementals(struct prune *prune)
     (void)sr_target_list(prune->job->target, prefix, each_incremental, prune, &err);
 }
 
-/* ---- Both ---- */
+/* ---- Pruning ---- */
 
-/* The newest backup with a good restore test. The catalogue keeps it even when it is missing. */
+/* The newest backup that passed a restore test. The catalog keeps it even when it is missing. */
 static size_t last_tested(const struct prune *prune)
 {
     size_t at = prune->count;
@@ -229,7 +228,7 @@ static size_t last_tested(const struct prune *prune)
     return at - 1; /* SIZE_MAX: there is none */
 }
 
-/* Remove them from the catalogue. False: there is nothing to remove at the target. */
+/* Removes the expired backups from the catalog. Returns false if nothing is to be deleted. */
 static bool propose_prune(const struct prune *prune)
 {
     uint64_t *sequences = sr_alloc((prune->count + 1) * sizeof(*sequences));
@@ -251,10 +250,10 @@ static bool propose_prune(const struct prune *prune)
     bool any = request.n_sequence > 0 || request.incremental_before > 0;
     enum sr_api_error error = any ? job_propose(prune->job, &change) : SR_API_NONE;
     if (error != SR_API_NONE) {
-        sr_log(SR_LOG_WARN, "backup", "nothing is pruned, ignoring", "target=%s reason=\"%s\"",
-               prune->job->config->name, sr_api_error_text(error));
+        sr_log(SR_LOG_WARN, "backup", "failed to prune backups; ignoring",
+               "target=%s reason=\"%s\"", prune->job->config->name, sr_api_error_text(error));
     } else if (any) {
-        sr_log(SR_LOG_INFO, "backup", "pruned", "target=%s full=%zu changes=%" PRIu64,
+        sr_log(SR_LOG_INFO, "backup", "backups pruned", "target=%s full=%zu incremental=%" PRIu64,
                prune->job->config->name, request.n_sequence, request.incremental_objects);
     }
     sr_free(sequences);

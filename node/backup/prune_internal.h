@@ -14,9 +14,9 @@
 struct prune {
     struct sr_backup_job *job;
     const Strongroom__BackupCatalog *catalog;
-    uint64_t prefix_id; /* the cluster id in the names there */
+    uint64_t prefix_id; /* the cluster ID in the object names */
     uint64_t now_ms;    /* see mark_missing() */
-    bool is_denied;     /* a lock or a permission stopped us; the rest is younger */
+    bool is_denied;     /* a lock or permission blocked a deletion; the rest is newer */
     struct sr_retained *list;
     size_t count;
     /* The incremental backups to remove. */
@@ -31,14 +31,14 @@ struct batch {
     const struct prune *prune;
     struct sr_object_parts archives[BATCH_MAX];
     size_t count;
-    /* The archive that was added last. The next batch begins behind it, since some have stayed. */
+    /* The archive added last. The next batch starts after it, since some are not deleted. */
     char last[SR_OBJECT_NAME_BYTES_MAX];
 };
 
 /* ---- prune_remove.c ---- */
 
-/* Remove one backup with its proof and manifest. The archive stays if its manifest cannot be
- * removed. Otherwise a restore would report it as missing. */
+/* Deletes one backup with its restore test result and manifest. The archive is kept if its manifest
+ * cannot be deleted, because a restore would otherwise report it as missing. */
 void prune_remove_backup(struct prune *prune, const struct sr_object_parts *parts);
 /* Remove the backups that @each selects, batch by batch. */
 void prune_remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_target_each_cb each);

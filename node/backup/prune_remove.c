@@ -18,15 +18,15 @@ static bool remove_object(struct prune *prune, const char *name)
     if (status == SR_OK) {
         sr_count(&prune->job->metrics.pruned, 1);
     } else if (status != SR_NOT_FOUND) {
-        sr_log(SR_LOG_WARN, "backup", "cannot remove, ignoring", "target=%s reason=\"%s\"",
-               prune->job->config->name, err.text);
+        sr_log(SR_LOG_WARN, "backup", "failed to delete backup object; ignoring",
+               "target=%s reason=\"%s\"", prune->job->config->name, err.text);
         prune->is_denied = true;
     }
     return status == SR_OK || status == SR_NOT_FOUND;
 }
 
-/* Whether the backup is ours to remove. It is not if another key signed it, if it was made under
- * another name of the target, or if we may not read it. */
+/* Whether this cluster may delete the backup. It may not if another key signed it, if it was made
+ * under another name of the target, or if it is unreadable. */
 static bool is_ours(const struct prune *prune, const struct sr_object_parts *parts)
 {
     const struct sr_backup_job *job = prune->job;
@@ -89,5 +89,5 @@ int prune_add_to_batch(struct batch *batch, const struct sr_object_parts *parts)
         memcpy(batch->last, name, sizeof(name));
         batch->archives[batch->count++] = *parts;
     }
-    return batch->count == BATCH_MAX ? SR_LIMIT : SR_OK; /* ends the listing */
+    return batch->count == BATCH_MAX ? SR_LIMIT : SR_OK; /* stops the listing */
 }

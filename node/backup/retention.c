@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies the retention rules in order. First it corrects the dates of the backups. Then each rule
- * marks what it keeps, and whatever has no mark at the end may go.
+ * Applies the retention rules. First the dates of the backups are corrected. Then each rule flags
+ * the backups that it keeps, and the rest may be deleted.
  */
 #include "node/backup/retention.h"
 
@@ -26,10 +26,10 @@ static long number_of(enum period period, uint64_t time_ms)
                              : parts.tm_year;
 }
 
-/* ---- When they were made ---- */
+/* ---- Correcting dates ---- */
 
-/* Find the longest series of dates that never goes back, because most clocks are right. @chosen:
- * for each backup, whether it belongs to the series. */
+/* Finds the longest nondecreasing subsequence of dates, assuming that most clocks are right.
+ * @chosen: for each backup, whether it is in the subsequence. */
 static void choose_dates(const struct sr_retained *list, size_t count, bool *chosen)
 {
     size_t *length = sr_calloc(count, sizeof(*length));
@@ -51,7 +51,7 @@ static void choose_dates(const struct sr_retained *list, size_t count, bool *cho
     sr_free(before);
 }
 
-/* Set the times. A backup outside the series is limited by its neighbours in it. */
+/* Sets time_ms. A date outside the subsequence is clamped between its neighbors in it. */
 static void correct_times(struct sr_retained *list, size_t count)
 {
     bool *chosen = sr_calloc(count + 1, sizeof(*chosen));
@@ -96,7 +96,7 @@ static void keep_last(struct sr_retained *list, size_t count, unsigned limit)
     }
 }
 
-/* The backup that stands for all from @first to @end; NULL: all of them are missing. */
+/* The backup that represents those from @first to @end; NULL: all of them are missing. */
 static struct sr_retained *best_of(struct sr_retained *list, size_t first, size_t end)
 {
     struct sr_retained *best = NULL;
@@ -174,7 +174,7 @@ static size_t count_kept(const struct sr_retained *list, size_t count)
     return kept;
 }
 
-/* Keep locked backups in the catalogue, the newest first, while there is room. */
+/* Keeps locked backups in the catalog, newest first, up to its capacity. */
 static void keep_locked(const struct sr_config_backup *config, struct sr_retained *list,
                         size_t count, uint64_t now_ms)
 {
@@ -197,7 +197,7 @@ static void keep_calendar(const struct sr_config_backup *config, struct sr_retai
 }
 
 /* Backups dated after today must not displace older ones, since their dates may be wrong. So also
- * keep what the calendar rules keep without them, the oldest first, while there is room. */
+ * keep what the calendar rules would keep without them, oldest first, up to the capacity. */
 static void keep_despite_skew(const struct sr_config_backup *config, struct sr_retained *list,
                               size_t count, uint64_t now_ms)
 {
@@ -239,8 +239,7 @@ size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_reta
     return removable;
 }
 
-/* The revision of the newest full backup with a good restore test; while there is none, of the
- * oldest. */
+/* The revision of the newest full backup that passed a restore test, or else of the oldest. */
 static int64_t tested_revision(const struct sr_retained *list, size_t count)
 {
     for (size_t i = count; i > 0; i--) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A ring of marks, sorted by revision and by time, so that a binary search finds the mark for a
- * revision. When the ring is full, the oldest mark is overwritten.
+ * A ring buffer of samples, sorted by both revision and time for binary search. When it is full,
+ * the oldest sample is overwritten.
  */
 #include "node/backup/revision_times.h"
 
@@ -11,7 +11,7 @@
 
 #define DRIFT_MS UINT64_C(10000)
 
-/* The oldest mark is at first % SR_TIME_SAMPLES_MAX. */
+/* The oldest sample is at first % SR_TIME_SAMPLES_MAX. */
 struct sr_time_samples {
     pthread_mutex_t *mutex; /* guards the rest; a pointer, so that readers can be const */
     size_t first;
@@ -41,7 +41,7 @@ static const struct sr_time_marker *at(const struct sr_time_samples *samples, si
     return &samples->ring[(samples->first + i) % SR_TIME_SAMPLES_MAX];
 }
 
-/* The index of the first mark after @revision; marks->count when there is none. */
+/* The index of the first sample after @revision; samples->count if there is none. */
 static size_t find_after(const struct sr_time_samples *samples, int64_t revision)
 {
     size_t low = 0;
@@ -57,8 +57,8 @@ static size_t find_after(const struct sr_time_samples *samples, int64_t revision
     return low;
 }
 
-/* If the clock is set back by more than normal drift, it was wrong before. Forget the marks from
- * its wrong future. They would also block new marks until that time has come. */
+/* If the clock moves backward by more than normal drift, it was wrong before. Drops the samples
+ * that are now in the future, which would also block new samples until that time. */
 static void drop_future_samples(struct sr_time_samples *samples, uint64_t time_ms)
 {
     if (samples->count > 0 && at(samples, samples->count - 1)->time_ms > time_ms + DRIFT_MS) {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Remembers when revisions were written. The node notes the revision of its store from time to
- * time. Incremental backups contain these marks, so that a restore can stop at a point in time.
- * The lag of a target is measured with them, too.
+ * Tracks when revisions were written, by sampling the store's revision periodically. Incremental
+ * backups contain these samples as time markers, which enable point-in-time restore. They are also
+ * used to measure a target's lag.
  *
- * The number of marks is limited, and the oldest are forgotten. Any thread.
+ * The number of samples is bounded, and the oldest are evicted. Thread-safe.
  */
 #ifndef SR_NODE_BACKUP_REVISION_TIMES_H
 #define SR_NODE_BACKUP_REVISION_TIMES_H
@@ -19,19 +19,20 @@
 struct sr_time_samples;
 
 struct sr_time_samples *sr_time_samples_new(void);
-void sr_time_samples_free(struct sr_time_samples *samples); /* NULL is fine */
-/* The store is at @revision at @time_ms. This is noted if both are beyond the last mark. If the
- * clock was set back, marks from its wrong future are forgotten. */
+void sr_time_samples_free(struct sr_time_samples *samples); /* accepts NULL */
+/* Records that the store is at @revision at @time_ms, if both are beyond the last sample. If the
+ * clock moved backward, samples in the future are dropped. */
 void sr_time_samples_add(struct sr_time_samples *samples, int64_t revision, uint64_t time_ms);
-/* The marks after @since, as an array to release with sr_free. NULL: there are none. */
+/* Returns the samples after @since, as an array to release with sr_free, or NULL if there are
+ * none. */
 struct sr_time_marker *sr_time_samples_after(const struct sr_time_samples *samples, int64_t since,
                                              size_t *ret_count);
-/* When the first revision after @revision was there, as far as it is known; 0: not known. */
+/* The time of the first sample after @revision; 0: unknown. */
 uint64_t sr_time_samples_time_after(const struct sr_time_samples *samples, int64_t revision);
-/* Whether there is a mark at or before @revision. If not, later revisions may have been written
- * long before the first mark. */
+/* Whether there is a sample at or before @revision. If not, later revisions may have been written
+ * long before the first sample. */
 bool sr_time_samples_cover(const struct sr_time_samples *samples, int64_t revision);
-/* A time at which everything up to @revision had certainly been written; 0: not known. */
+/* A time at which everything up to @revision had certainly been written; 0: unknown. */
 uint64_t sr_time_samples_time_of(const struct sr_time_samples *samples, int64_t revision);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Computes the scheduled times around a moment. The shift of the cluster is subtracted first and
- * added at the end, so everything in between works with the configured times.
+ * Computes the scheduled times before and after a given time. The cluster's shift is subtracted
+ * first and added back last, so the calculation in between uses the configured times.
  */
 #include "node/backup/schedule.h"
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides when full backups are due: at certain times of the day (UTC, which has no summer time),
- * or at a fixed interval. All times are shifted by a span that follows from the cluster's id, so
- * that many clusters do not use a shared target at the same moment.
+ * Decides when full backups are due: at certain times of day (UTC, to avoid daylight saving time),
+ * or at a fixed interval. All times are shifted by an offset derived from the cluster ID, so that
+ * many clusters do not use a shared target at the same moment.
  *
- * A backup is due if the last one is older than the last scheduled time. So a missed backup is
- * made up for later, but only once: a single new backup has everything that the missed ones would
- * have had.
+ * A backup is due if the last one is older than the last scheduled time. Missed backups are
+ * therefore made up later, but only once: a single new backup contains everything that the missed
+ * ones would have.
  *
- * Pure functions of their arguments. Times are milliseconds since 1970.
+ * These are pure functions. Times are milliseconds since 1970.
  */
 #ifndef SR_NODE_BACKUP_SCHEDULE_H
 #define SR_NODE_BACKUP_SCHEDULE_H
@@ -31,8 +31,8 @@ void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backu
  * after it. */
 uint64_t sr_schedule_last(const struct sr_schedule *schedule, uint64_t now_ms);
 uint64_t sr_schedule_next(const struct sr_schedule *schedule, uint64_t now_ms);
-/* Whether a backup is due at @now_ms, when the last good one began at @started_ms. 0: there is
- * none, so one is due. */
+/* Whether a backup is due at @now_ms if the last successful one started at @started_ms (0: there is
+ * none, so one is due). */
 bool sr_schedule_due(const struct sr_schedule *schedule, uint64_t started_ms, uint64_t now_ms);
 /* How many scheduled times are in (@started_ms, @now_ms], at most @max. */
 unsigned sr_schedule_missed(const struct sr_schedule *schedule, uint64_t started_ms,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The threads of the backup scheduler: one for each job, the keeper, and the audit mover. They look
- * for work every half second, and stop together.
+ * Runs the threads of the backup scheduler: one for each job, the claim renewer, and the audit
+ * mover. They poll for work every half second, and stop together.
  */
 #include "node/backup/scheduler.h"
 
@@ -21,13 +21,13 @@
 #define JOB_TICK_MS     500
 #define RENEWER_TICK_MS 500
 #define JOB_NICE        10
-/* If a target is behind for longer than this, compaction no longer waits, and the target gets a new
- * full backup. */
+/* If a target lags for longer than this, compaction no longer waits, and the target gets a new full
+ * backup. */
 #define COMPACTION_HOLD_MS_MAX UINT64_C(86400000)
 
 struct thread {
     struct sr_backup_scheduler *scheduler;
-    struct sr_backup_job *job; /* NULL: the keeper, or the audit mover */
+    struct sr_backup_job *job; /* NULL: the renewer or the audit mover */
     pthread_t id;
 };
 
@@ -39,12 +39,12 @@ struct sr_backup_scheduler {
     struct thread threads[JOBS_MAX + 2];
     unsigned thread_count;
     pthread_mutex_t mutex;  /* guards what `changed` signals */
-    pthread_cond_t changed; /* context.stopping, or a job's wanted */
+    pthread_cond_t changed; /* context.stopping, or a job's `requested` */
 };
 
 /* ---- Threads ---- */
 
-/* Wait for the next round, or until something has changed. False: the scheduler stops. */
+/* Waits for the next round or a wakeup. Returns false on shutdown. */
 static bool wait_for_tick(struct sr_backup_scheduler *scheduler, uint64_t tick_ms)
 {
     uint64_t until_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
@@ -63,8 +63,7 @@ static uint64_t min_u64(uint64_t a, uint64_t b)
 
 static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job *job)
 {
-    /* Compressing takes a whole core, so use only one that nobody else needs. Go on if the priority
-     * cannot be set. */
+    /* Compression uses an entire core, so run at low priority. A failure to set it is ignored. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), JOB_NICE);
     uint64_t tick_ms = JOB_TICK_MS;
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
@@ -75,8 +74,8 @@ static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job 
     }
 }
 
-/* Some target still needs everything after this revision. INT64_MAX: none needs anything, or we no
- * longer wait for it. */
+/* The revision after which some target still needs the history. INT64_MAX: no target needs any, or
+ * compaction no longer waits for it. */
 static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
                             const Strongroom__BackupCatalog *catalog)
 {
@@ -207,7 +206,7 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
 {
     const struct sr_config_backup *config = scheduler->context.config;
     sr_check(config->targets_count <=
-             SR_BACKUP_TARGETS_MAX); /* as the configuration's schema says */
+             SR_BACKUP_TARGETS_MAX); /* enforced by the configuration schema */
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct sr_backup_job *full = &scheduler->jobs[2 * i];
         struct sr_backup_job *incremental = &scheduler->jobs[2 * i + 1];

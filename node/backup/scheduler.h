@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The backup scheduler of a node. It runs two jobs for each target (node/backup/job.h), each on
- * its own thread. One more thread, the keeper, renews claims, notes the times of revisions, keeps
- * compaction away from changes that are not backed up yet, and updates the metrics.
+ * The backup scheduler of a node. It runs two jobs for each target (node/backup/job.h), each on its
+ * own thread. The renewer thread renews claims, samples revision times, holds back compaction of
+ * revisions that are not backed up yet, and updates the metrics.
  *
- * The scheduler runs if the configuration has an "offsite" section. It waits until the cluster has
- * a backup catalogue.
+ * The scheduler runs if the configuration has a "backup" section. It waits until the cluster has a
+ * backup catalog.
  */
 #ifndef SR_NODE_BACKUP_SCHEDULER_H
 #define SR_NODE_BACKUP_SCHEDULER_H
@@ -31,16 +31,16 @@ int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
                              struct sr_backup_scheduler **ret, struct sr_err *err);
 /* Start the threads. Call it once. From now on env may be called. */
 void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler);
-/* Stop the threads. Running uploads are cut off, and claims are given back if that works at once.
- * env must still work, and answer soon. NULL is fine. */
+/* Stops the threads. Running uploads are aborted, and claims are released if that succeeds quickly.
+ * env must still work, and return promptly. Accepts NULL. */
 void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler);
-void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler); /* stops; NULL is fine */
+void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler); /* also stops; accepts NULL */
 
-/* Any thread: make a full backup for each target as soon as possible, whatever the schedule says.
- * Returns the number of targets. */
+/* Thread-safe. Requests a full backup for each target, regardless of the schedule. Returns the
+ * number of targets. */
 unsigned sr_backup_scheduler_run_now(struct sr_backup_scheduler *scheduler);
 
-/* What this node knows about the targets. Strings belong to the configuration. */
+/* This node's view of the targets. Strings belong to the configuration. */
 struct sr_backup_scheduler_view {
     unsigned count; /* 0: this node makes no backups */
     struct sr_backup_target {
@@ -57,12 +57,12 @@ struct sr_backup_scheduler_view {
 void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
                               struct sr_backup_scheduler_view *ret);
 
-/* Whether both seal for the same recovery keys. */
+/* Whether both encrypt for the same recovery keys. */
 bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
                                    const struct sr_backup_scheduler *b);
 
-/* After the stop: free all but what views point to. @successor has not started, and inherits the
- * times of revisions. NULL: there is none. */
+/* After stop: frees everything except what views point to. @successor (may be NULL) has not started
+ * yet, and inherits the revision time samples. */
 void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
                                 struct sr_backup_scheduler *successor);
 

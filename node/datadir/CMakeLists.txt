@@ -1,4 +1,4 @@
-# A data directory, and the ways to one.
+# Opens and creates data directories.
 strongroom_library(sr_datadir
     SOURCES live_members.c bootstrap_file.c clock_guard.c format.c
         create.c datadir.c lock.c seal_marker.c audit_spool.c from_recovery_source.c install.c joined.c destination.c scrub_file.c

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Events have one size, so a torn one at the end is simply overwritten.
+ * Reads and writes the audit spool. Events have a fixed size, so a torn one at the end is simply
+ * overwritten.
  */
 #include "node/datadir/audit_spool.h"
 
@@ -23,7 +24,7 @@ struct event {
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the file */
-static size_t recorded;                                   /* of the events in it */
+static size_t recorded; /* how many of its events are in the audit log */
 
 static const char *path_of(const char *data_dir, char out[PATH_MAX])
 {
@@ -35,11 +36,11 @@ static int append(int fd, bool is_essential, const struct event *event, struct s
 {
     size_t count = (size_t)lseek(fd, 0, SEEK_END) / sizeof(*event);
     if (count >= EVENTS_MAX && !is_essential) {
-        return sr_err_set(err, SR_LIMIT, "too many events wait for the audit");
+        return sr_err_set(err, SR_LIMIT, "the audit spool is full");
     }
     int failure = -sr_file_pwrite(fd, event, sizeof(*event), count * sizeof(*event));
     failure = failure == 0 && fsync(fd) != 0 ? errno : failure;
-    return failure == 0 ? SR_OK : sr_err_errno(err, SR_IO, failure, "note it for the audit");
+    return failure == 0 ? SR_OK : sr_err_errno(err, SR_IO, failure, "write the audit spool");
 }
 
 int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *operation,
@@ -60,7 +61,7 @@ int sr_audit_spool_add(const char *data_dir, bool is_essential, const char *oper
     return status == SR_OK ? sr_file_sync_dir(data_dir, err) : status;
 }
 
-/* SR_NOT_FOUND: there is none, and the file is gone. SR_IO. */
+/* SR_NOT_FOUND: no event is left, and the file has been deleted. SR_IO. */
 static int read_next(const char *path, struct event *ret)
 {
     pthread_mutex_lock(&mutex);
@@ -87,8 +88,8 @@ bool sr_audit_spool_drain(const char *data_dir,
     struct event event = {0};
     int status = SR_OK;
     while ((status = read_next(path_of(data_dir, path), &event)) == SR_OK) {
-        /* The disk is not trusted: whoever can write to it must not forge other kinds of entries.
-         */
+        /* The disk is untrusted: write access to it must not allow forging other kinds of
+         * entries. */
         if (strncmp(event.operation, "node.", 5) == 0 &&
             !record(arg, event.operation, event.detail)) {
             return false;

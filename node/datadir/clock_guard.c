@@ -55,7 +55,7 @@ static uint64_t load(const char *path)
     if (size == FILE_BYTES && sr_get_u32(bytes + 8) == sr_crc32(bytes, 8)) {
         return sr_get_u64(bytes);
     }
-    sr_log(SR_LOG_WARN, "node", "cannot read the reference time, trusting the wall clock",
+    sr_log(SR_LOG_WARN, "node", "failed to read the reference time; trusting the wall clock",
            "path=\"%s\"", path);
     return 0;
 }
@@ -68,7 +68,7 @@ static void save(struct sr_clock_guard *guard)
     sr_put_u32(bytes + 8, sr_crc32(bytes, 8));
     guard->saved_ms = guard->reference_ms;
     if (sr_file_replace(guard->path, bytes, sizeof(bytes), &err) != SR_OK) {
-        sr_log(SR_LOG_WARN, "node", "cannot save the reference time", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_WARN, "node", "failed to save the reference time", "reason=\"%s\"", err.text);
     }
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The new directory looks like that of a node that has joined a cluster. DIR/joined says the ids of
- * cluster and member. So the ids that follow from names in the configuration do not count.
+ * Creates a data directory like that of a node that has joined a cluster. DIR/joined holds the
+ * cluster and member IDs, which override those derived from the names in the configuration.
  */
 #include "node/datadir/create.h"
 
@@ -26,7 +26,7 @@ static uint64_t generate_id(void)
     return id;
 }
 
-/* ---- Who it is ---- */
+/* ---- Identity ---- */
 
 static void describe_self(const struct sr_create *create, Strongroom__MemberInfo *ret)
 {
@@ -42,7 +42,7 @@ static void describe_self(const struct sr_create *create, Strongroom__MemberInfo
     ret->feature_level = create->config->cluster.max_feature_level;
 }
 
-/* Write DIR/joined, and keep the record for the state. Removed ids stay removed. */
+/* Writes DIR/joined, and keeps the packed membership for the state. Removed IDs stay removed. */
 static int write_identity(struct sr_create *create, const Strongroom__Membership *previous,
                           struct sr_err *err)
 {
@@ -70,7 +70,7 @@ static int write_identity(struct sr_create *create, const Strongroom__Membership
     return status == SR_OK ? sr_joined_apply(create->config, &joined, err) : status;
 }
 
-/* ---- Begin ---- */
+/* ---- Starting ---- */
 
 /* The login user ID survives sudo and su, so it names the person behind a service account. */
 static void describe_login(struct sr_audit_origin *origin)
@@ -129,7 +129,7 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
 
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create)
 {
-    sr_check(create->dir.lock_fd >= 0); /* begun, and not ended */
+    sr_check(create->dir.lock_fd >= 0); /* between begin and finish */
     return (struct sr_snapshot_writer_options){.dir = create->dir.state_path,
                                                .keyring = create->dir.keyring,
                                                .cluster_id = create->dir.cluster_id,
@@ -139,7 +139,7 @@ struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_creat
                                                    create->config->storage.disk_reserve_bytes};
 }
 
-/* ---- End ---- */
+/* ---- Finishing ---- */
 
 static int finish_state(const struct sr_create *create, struct sr_store_point *ret,
                         struct sr_err *err)
@@ -179,7 +179,7 @@ static int make_log(const struct sr_create *create, const struct sr_store_point 
 
 int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err)
 {
-    sr_check(create->dir.lock_fd >= 0); /* begun, and not ended */
+    sr_check(create->dir.lock_fd >= 0); /* between begin and finish */
     struct sr_store_point point = {0};
     int status = finish_state(create, &point, err);
     if (status == SR_OK) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening a data directory: lock, format file, keyring. If the format file is missing, the
- * directory is new, unless there is data: that is an error.
+ * Opens a data directory: its lock, format file, and keyring. A directory without a format file is
+ * new, unless it contains data, which is an error.
  */
 #include "node/datadir/datadir.h"
 
@@ -58,7 +58,7 @@ static int generate_incarnation(uint64_t *ret, struct sr_err *err)
 {
     for (*ret = 0; *ret == 0;) {
         if (getrandom(ret, sizeof(*ret), 0) != sizeof(*ret)) {
-            return sr_err_errno(err, SR_INTERNAL, errno, "draw a number");
+            return sr_err_errno(err, SR_INTERNAL, errno, "generate a random number");
         }
     }
     return SR_OK;
@@ -83,25 +83,24 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
                            ? config->cluster.id
                            : sr_bootstrap_cluster_id(config->cluster.id, &dir->initial);
     if (dir->cluster_id != cluster) {
-        return sr_err_set(
-            err, SR_REJECTED,
-            "data_dir %s belongs to another cluster (%016" PRIx64
-            "): cluster.name or the names in cluster.members have changed since its first start, "
-            "as \"%s\". Change them back, or move it aside if that start was a mistake. To add "
-            "members, use strongroom member add",
-            dir->path, dir->cluster_id, dir->cluster_name);
+        return sr_err_set(err, SR_REJECTED,
+                          "data_dir %s belongs to another cluster (%016" PRIx64
+                          "): cluster.name or the names in cluster.members have changed since its "
+                          "first start, as \"%s\". Change them back, or move it aside if that "
+                          "start was a mistake. To add members, use strongroom member add",
+                          dir->path, dir->cluster_id, dir->cluster_name);
     }
     if (dir->member_id != member) {
         return sr_err_set(err, SR_REJECTED,
                           "data_dir %s belongs to another member (%016" PRIx64
-                          "; the configuration makes %016" PRIx64 "): check name and data_dir",
+                          "; the configuration implies %016" PRIx64 "): check name and data_dir",
                           dir->path, dir->member_id, member);
     }
     if (dir->removed) {
         return sr_err_set(err, SR_REMOVED,
-                          "data_dir %s is that of member %016" PRIx64
-                          ", which was removed from the cluster and cannot come back; to use this "
-                          "machine again, add a member anew and give it an empty data_dir",
+                          "data_dir %s belongs to member %016" PRIx64
+                          ", which was removed from the cluster and cannot rejoin; to reuse this "
+                          "machine, add a new member with an empty data_dir",
                           dir->path, member);
     }
     return SR_OK;
@@ -155,13 +154,13 @@ static int check_files(const struct sr_datadir *dir, struct sr_err *err)
     if (missing == NULL) {
         return SR_OK;
     }
-    return sr_err_set(err, SR_CORRUPT,
-                      "data_dir %s has lost %s: this node must not vote any more; rebuild it from "
-                      "its peers",
-                      dir->path, missing);
+    return sr_err_set(
+        err, SR_CORRUPT,
+        "data_dir %s has lost %s: this node must not vote again; rebuild it from its peers",
+        dir->path, missing);
 }
 
-/* Whether a node may run on @dir. Only reads. SR_NOT_FOUND: it is new. */
+/* Checks that a node may run on @dir. Read-only. SR_NOT_FOUND: it is new. */
 static int inspect(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     int status = sr_format_read(dir, err);
@@ -269,7 +268,7 @@ int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *re
     }
     int status = sr_format_read(&dir, err);
     if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, SR_NOT_FOUND, "there is no data directory of a node");
+        return sr_err_set(err, SR_NOT_FOUND, "not a node's data directory");
     }
     *ret_cluster_id = dir.cluster_id;
     *ret_member_id = dir.member_id;
@@ -278,7 +277,7 @@ int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *re
 
 int sr_datadir_mark_started(struct sr_datadir *dir, struct sr_err *err)
 {
-    sr_check(dir->lock_fd >= 0); /* only who has the lock may write */
+    sr_check(dir->lock_fd >= 0); /* writing requires the lock */
     if (dir->started) {
         return SR_OK;
     }
@@ -312,8 +311,8 @@ void sr_datadir_record_failure(struct sr_datadir *dir, const struct sr_err *fail
         status = sr_datadir_mark_diverged(dir, failure->text, &err);
     }
     if (status != SR_OK) {
-        sr_log(SR_LOG_ERROR, "node", "cannot mark the data directory, ignoring", "reason=\"%s\"",
-               err.text);
+        sr_log(SR_LOG_ERROR, "node", "failed to record the failure in the data directory; ignoring",
+               "reason=\"%s\"", err.text);
     }
 }
 

@@ -1,26 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The data directory of a node:
+ * Opens and checks a node's data directory:
  *
- *   DIR/format    what this is: format number, flags, cluster and member (clear text)
- *   DIR/lock      held while a node runs on it
- *   DIR/bootstrap only before the directory is initialized (node/datadir/bootstrap_file.h)
- *   DIR/keyring   data keys, wrapped by the KEK
- *   DIR/log/      the Raft log (storage/raftlog/raftlog.h)
- *   DIR/state/    LMDB (storage/mvcc/store.h)
- *   DIR/incoming/ a snapshot that will replace the state (node/datadir/install.h)
- *   DIR/reencrypt/   a copy of the state under a new data key (node/encryption/reencrypt.h)
- *   DIR/key-uses  how much the active data key has sealed (clear text)
- *   DIR/clock     the reference for the wall clock (node/datadir/clock_guard.h)
- *   DIR/diverged  only after the leader had contradicted what was committed here: why
- *   DIR/sealed    only while the node is sealed (node/datadir/seal_marker.h)
- *   DIR/restore-test/    the work directory of restore tests
- * (node/backup/restore_test/restore_tests.h)
+ *   DIR/format         format number, flags, cluster and member IDs (plaintext)
+ *   DIR/lock           held while a node runs on it
+ *   DIR/bootstrap      only before the directory is initialized (node/datadir/bootstrap_file.h)
+ *   DIR/keyring        data keys, wrapped by the master key
+ *   DIR/log/           the Raft log (storage/raftlog/raftlog.h)
+ *   DIR/state/         LMDB (storage/mvcc/store.h)
+ *   DIR/incoming/      a snapshot that will replace the state (node/datadir/install.h)
+ *   DIR/reencrypt/     a copy of the state under a new data key (node/encryption/reencrypt.h)
+ *   DIR/key-uses       how often the active data key has been used (plaintext)
+ *   DIR/clock          the reference for the wall clock (node/datadir/clock_guard.h)
+ *   DIR/diverged       only after the leader's log conflicted with committed entries: the reason
+ *   DIR/sealed         only while the node is sealed (node/datadir/seal_marker.h)
+ *   DIR/restore-test/  the work directory of restore tests (node/backup/restore_test)
  *
- * A new directory gets its parts in this order: subdirectories, keyring, format. Once its log has
- * been started, the format file says so. From then on a missing part is a loss, and the node does
- * not start. It never begins anew by itself, because a node that forgets its votes can break a
- * cluster.
+ * A new directory is created in this order: subdirectories, keyring, format file. The format file
+ * records when the log has been started. From then on a missing file means data loss, and the node
+ * does not start. It never reinitializes itself, because a node that loses its votes can violate
+ * Raft's safety.
  */
 #ifndef SR_NODE_DATADIR_DATADIR_H
 #define SR_NODE_DATADIR_DATADIR_H
@@ -39,8 +38,8 @@ struct sr_datadir {
     char cluster_name[64]; /* only for messages */
     uint64_t cluster_id;
     uint64_t member_id;
-    uint64_t compatible;  /* optional features of the format; unknown ones are kept */
-    uint64_t incarnation; /* drawn when the directory was created: it tells directories apart */
+    uint64_t compatible;            /* optional features of the format; unknown ones are kept */
+    uint64_t incarnation;           /* random; identifies this instance of the directory */
     struct sr_incarnations initial; /* that bootstrapped the cluster; empty: this node joined */
     bool started;                   /* its log has been started before */
     bool removed;                   /* the cluster has removed its member: no node may run on it */
@@ -53,10 +52,10 @@ struct sr_datadir {
  * SR_EXISTS (without @err): the node is part of a cluster. Otherwise as sr_datadir_open. */
 int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
                                struct sr_bootstrap_state *ret, struct sr_err *err);
-/* Open the directory of @config, take its lock, open its keyring with the KEK. A new directory is
- * initialized only after a join or a completed bootstrap.
- * SR_REJECTED (in use; another cluster's or member's), SR_REMOVED, SR_FORMAT (newer, or not ours),
- * SR_KEY, SR_CORRUPT (a part is missing), SR_IO. */
+/* Opens the directory of @config, takes its lock, and unlocks its keyring with the master key. A
+ * new directory is initialized only after a join or a completed bootstrap. SR_REJECTED (in use, or
+ * another cluster's or member's), SR_REMOVED, SR_FORMAT (newer, or not ours), SR_KEY, SR_CORRUPT (a
+ * file is missing), SR_IO. */
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err);
 /* The checks of sr_datadir_open that need neither lock nor key, with its errors. Only reads.
  * @ret_dir needs no close. SR_NOT_FOUND (without @err): the directory is new. */
@@ -67,19 +66,19 @@ int sr_datadir_check(const struct sr_config *config, struct sr_datadir *ret_dir,
  * block; @err is not NULL. */
 int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *config,
                       struct sr_err *err);
-/* To which cluster and member the directory @path belongs, even if that member was removed. Only
- * reads. SR_NOT_FOUND, SR_FORMAT, SR_CORRUPT, SR_IO. */
+/* Reads which cluster and member the directory @path belongs to, even if that member was removed.
+ * SR_NOT_FOUND, SR_FORMAT, SR_CORRUPT, SR_IO. */
 int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *ret_member_id,
                         struct sr_err *err);
-/* Note in the format file that the log has been started. Synced when it returns. */
+/* Durably records in the format file that the log has been started. */
 int sr_datadir_mark_started(struct sr_datadir *dir, struct sr_err *err);
-/* Note in the format file that the cluster has removed this member, as its own log says. Opening
- * the directory then fails for ever (SR_REMOVED). Synced when it returns. */
+/* Durably records in the format file that this member was removed, according to its own log.
+ * Opening the directory then always fails with SR_REMOVED. */
 int sr_datadir_mark_removed(struct sr_datadir *dir, struct sr_err *err);
-/* Write @reason to DIR/diverged. This directory may hold the last copy of something, so
- * `strongroom rebuild` asks before it touches it. */
+/* Writes @reason to DIR/diverged. The directory may hold the last copy of some data, so `strongroom
+ * node rebuild` requires confirmation. */
 int sr_datadir_mark_diverged(const struct sr_datadir *dir, const char *reason, struct sr_err *err);
-/* The node ends with @failure: make one of the two marks above if that failure calls for it. An
+/* Records a removal or divergence, as above, if that is the @failure with which the node exits. An
  * error is only logged. */
 void sr_datadir_record_failure(struct sr_datadir *dir, const struct sr_err *failure);
 void sr_datadir_close(struct sr_datadir *dir);

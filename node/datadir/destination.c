@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Links are followed by hand, since the directory that they lead to may not exist yet. Files are
- * given to their owner without following links, because somebody else may have put one there.
+ * Resolves, fills, and moves the destination of a data directory. Symlinks are resolved manually,
+ * since their target may not exist yet. Ownership is changed without following symlinks, because
+ * another user may have planted one.
  */
 #include "node/datadir/destination.h"
 
@@ -26,10 +27,10 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
 {
     return snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX
                ? SR_OK
-               : sr_err_set(err, SR_INVALID, "%s: too long a path", dir);
+               : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
 }
 
-/* ---- Where ---- */
+/* ---- Resolving ---- */
 
 static void strip_slashes(char *path)
 {
@@ -66,7 +67,8 @@ static int follow(char path[PATH_MAX], struct sr_err *err)
     for (int i = 0; (size = readlink(path, to, sizeof(to) - 1)) >= 0; i++) {
         to[size] = 0;
         int status = i < LINKS_MAX ? follow_one(path, to, err)
-                                   : sr_err_set(err, SR_INVALID, "%s: links in a circle", path);
+                                   : sr_err_set(err, SR_INVALID,
+                                                "%s: too many levels of symbolic links", path);
         if (status != SR_OK) {
             return status;
         }
@@ -129,7 +131,7 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
                : sr_err_set(err, SR_INVALID, "data_dir: path is too long");
 }
 
-/* ---- What is there ---- */
+/* ---- Contents ---- */
 
 static bool is_ignored(const struct sr_destination *dest, const char *name)
 {
@@ -168,8 +170,8 @@ static int reject_entry(const struct sr_destination *dest, const char *dir, cons
     (void)arg;
     (void)dir;
     return sr_err_set(err, SR_EXISTS,
-                      "data_dir %s is not empty: it has %s, and a new place is needed", dest->path,
-                      name);
+                      "data_dir %s is not empty: it contains %s; use an empty directory",
+                      dest->path, name);
 }
 
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
@@ -177,10 +179,10 @@ int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
     return for_each_entry(dest, dest->path, reject_entry, NULL, err);
 }
 
-/* ---- Whose it is ---- */
+/* ---- Ownership ---- */
 
-/* Whether a file may change its owner. Somebody may have put a hard link there to a file that is
- * not ours. */
+/* Whether a file's owner may be changed. Another user may have planted a hard link to a foreign
+ * file. */
 static bool is_safe_to_chown(const struct stat *info)
 {
     return S_ISDIR(info->st_mode) || (S_ISREG(info->st_mode) && info->st_nlink == 1);
@@ -230,9 +232,9 @@ static int chown_children(int dir_fd, const struct sr_destination *dest, unsigne
 int sr_destination_chown(const struct sr_destination *dest, const char *path, struct sr_err *err)
 {
     int failed = geteuid() == 0 ? chown_entry(AT_FDCWD, path, dest, 0) : 0;
-    return failed == 0
-               ? SR_OK
-               : sr_err_errno(err, SR_IO, failed, "give %s to user %ld", path, (long)dest->owner);
+    return failed == 0 ? SR_OK
+                       : sr_err_errno(err, SR_IO, failed, "change the owner of %s to user %ld",
+                                      path, (long)dest->owner);
 }
 
 /* ---- Moving ---- */
@@ -320,12 +322,12 @@ int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_M
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }
     if (lstat(ret, &info) == 0) {
-        return sr_err_set(err, SR_EXISTS, "%s: exists already", ret);
+        return sr_err_set(err, SR_EXISTS, "%s: already exists", ret);
     }
     if (!dest->is_mount) {
         return rename(dest->path, ret) == 0
                    ? SR_OK
-                   : sr_err_errno(err, SR_IO, errno, "%s: cannot be moved aside", dest->path);
+                   : sr_err_errno(err, SR_IO, errno, "%s: failed to move it aside", dest->path);
     }
     return mkdir(ret, 0700) == 0 ? for_each_entry(dest, dest->path, move_one, ret, err)
                                  : sr_err_errno(err, SR_IO, errno, "create %s", ret);
@@ -349,6 +351,6 @@ void sr_destination_become_owner(const char *data_dir, const char *master_key_fi
     if (geteuid() == 0 && stat(data_dir, &dir) == 0 && master_key_file != NULL &&
         stat(master_key_file, &key) == 0 && dir.st_uid == key.st_uid && dir.st_uid != 0 &&
         setgroups(0, NULL) == 0 && setegid(dir.st_gid) == 0) {
-        (void)!seteuid(dir.st_uid); /* if it fails, root goes on as root */
+        (void)!seteuid(dir.st_uid); /* on failure, continue as root */
     }
 }

@@ -70,7 +70,7 @@ static int read_format_text(const struct sr_datadir *dir, char *text, struct sr_
     return SR_OK;
 }
 
-/* The number behind "\n<name>=", up to the end of its line. */
+/* Reads the number after "\n<name>=", up to the end of its line. */
 static bool read_field(const char *text, const char *name, int base, uint64_t *ret_value)
 {
     char start[32];
@@ -122,7 +122,7 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
     if (format > FORMAT_NUMBER) {
         return sr_err_set(err, SR_FORMAT,
                           "data_dir %s has format %" PRIu64
-                          ", written by a newer version; this one knows up to %d",
+                          ", written by a newer version; this one supports up to %d",
                           dir->path, format, FORMAT_NUMBER);
     }
     if (!is_checksum_valid(text) || format < 1 ||
@@ -131,14 +131,15 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
         !read_field(text, "cluster", 16, &dir->cluster_id) ||
         !read_field(text, "member", 16, &dir->member_id) ||
         !read_field(text, "started", 10, &started)) {
-        return sr_err_set(err, SR_CORRUPT, "%s/format is cut or damaged", dir->path);
+        return sr_err_set(err, SR_CORRUPT, "%s/format is truncated or corrupt", dir->path);
     }
     if (format < FORMAT_NUMBER) {
         return sr_err_set(err, SR_FORMAT, "data_dir %s was " SR_OLD_FORMAT_HINT, dir->path);
     }
     if (incompatible != 0) {
         return sr_err_set(err, SR_FORMAT,
-                          "data_dir %s uses features 0x%" PRIx64 " that this version does not know",
+                          "data_dir %s uses features 0x%" PRIx64
+                          " that this version does not support",
                           dir->path, incompatible);
     }
     dir->started = started != 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Restore in two steps: fetch all archives of the plan, then build a state from them in a new data
- * directory. What was fetched outlives a failure, and what was built does not.
+ * Restores in two steps: downloads all archives of the plan, then builds a state from them in a new
+ * data directory. After a failure the downloads are kept, and the partial state is deleted.
  */
 #include "node/datadir/from_backup.h"
 
@@ -23,8 +23,8 @@ static int check_space(struct sr_restore *restore, struct sr_err *err)
                                 &free_bytes, err);
     if (status == SR_OK && needed_bytes + reserve > free_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
-                          "%s: %" PRIu64 " MiB are to be fetched, %" PRIu64
-                          " MiB kept in reserve, and %" PRIu64 " MiB are free",
+                          "%s: %" PRIu64 " MiB to download, %" PRIu64
+                          " MiB reserved, but only %" PRIu64 " MiB free",
                           restore->fetch->dir, needed_bytes >> 20, reserve >> 20, free_bytes >> 20);
     }
     return status;
@@ -81,14 +81,14 @@ static void describe_origin(const struct sr_restore *restore, struct sr_audit_or
     }
 }
 
-/* Remove what an interrupted attempt has built. The archives that it fetched are still of use. */
+/* Deletes what an interrupted attempt has built, but keeps its downloaded archives. */
 static int clear(const struct sr_restore *restore, struct sr_err *err)
 {
     char path[PATH_MAX];
     int size = snprintf(path, sizeof(path), "%s/new", restore->dest->work);
     return size < (int)sizeof(path)
                ? sr_tree_remove(path, err)
-               : sr_err_set(err, SR_INVALID, "%s: too long a path", restore->dest->work);
+               : sr_err_set(err, SR_INVALID, "%s: path is too long", restore->dest->work);
 }
 
 int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)

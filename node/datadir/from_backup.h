@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The data directory of a new cluster, made from the backups of an old one.
+ * Creates the data directory of a new cluster from the backups of an old one.
  *
  *   plan ──► fetch all steps ──► WORK/new, state staged ──► log, one rename ──► data_dir
  *
- * If it is interrupted at any point, it leaves nothing at data_dir. What was fetched stays in WORK,
- * and the next attempt uses it.
+ * An interruption at any point leaves nothing at data_dir. Downloaded archives stay in WORK for the
+ * next attempt.
  */
 #ifndef SR_NODE_DATADIR_FROM_BACKUP_H
 #define SR_NODE_DATADIR_FROM_BACKUP_H
@@ -16,8 +16,8 @@
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/stage.h"
 
-/* How far revisions jump at a restore. No cluster is that far ahead of its backups. Why they jump:
- * docs/operations/disaster.md. */
+/* How far revisions jump at a restore. No cluster is that far ahead of its backups. See
+ * docs/operations/disaster.md for the reason. */
 #define SR_RESTORE_BUMP 1000000000
 
 struct sr_restore {
@@ -33,7 +33,7 @@ struct sr_restore {
     void (*fetched)(void *arg, size_t completed, uint64_t bytes);
     void (*staged)(void *arg, size_t number, uint64_t bytes);
     void *arg;
-    /* When sr_restore_fetch fails: the manifest of the archive that failed; NULL: it was none. */
+    /* When sr_restore_fetch fails: the manifest of the archive that failed, if any. */
     const struct sr_manifest *failed;
 };
 
@@ -43,8 +43,8 @@ struct sr_restored {
     struct sr_stage_result result;
 };
 
-/* Fetch the archives that are not here yet. If the disk has no room for all of them, it returns
- * SR_NO_SPACE before it fetches anything. Other errors are those of sr_fetch_all. */
+/* Downloads the missing archives. Returns SR_NO_SPACE before downloading anything if they do not
+ * all fit. Other errors are those of sr_fetch_all. */
 int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err);
 /* Make the data directory from the archives that were fetched. The ids and members of the
  * configuration are replaced. SR_EXISTS: data_dir is not empty. Other errors are those of

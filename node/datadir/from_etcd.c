@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * As from_backup.c, with a file of etcd instead of backups.
+ * Like from_backup.c, but imports an etcd snapshot file.
  */
 #include "node/datadir/from_etcd.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The data directory of a new cluster, made from a snapshot of etcd (storage/etcd/import.h).
+ * Creates the data directory of a new cluster from an etcd snapshot (storage/etcd/import.h).
  */
 #ifndef SR_NODE_DATADIR_FROM_ETCD_H
 #define SR_NODE_DATADIR_FROM_ETCD_H
@@ -15,10 +15,10 @@ struct sr_from_etcd {
     struct sr_staged_result result;
 };
 
-/* Make the data directory of @config, which must be missing or empty, from the file @fd.
+/* Creates the data directory of @config, which must be missing or empty, from the file @fd.
  * @without_digest and @bump: see struct sr_import and struct sr_staged_options; with a bump, all
- * before it is compacted. place->work exists. The ids and members of @config are replaced. Blocks.
- * SR_EXISTS, and the errors of sr_import_run. */
+ * earlier revisions are compacted. dest->work must exist. The IDs and members of @config are
+ * replaced. Blocks. SR_EXISTS, and the errors of sr_import_run. */
 int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *dest, int fd,
                         bool without_digest, int64_t bump, struct sr_from_etcd *ret,
                         struct sr_err *err);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The survivor's state goes through a snapshot into the new data directory, chunk by chunk. On the
- * way it gets the new cluster's record and configuration.
+ * Copies the recovery source's state into the new data directory as a snapshot, chunk by chunk,
+ * replacing its membership and Raft configuration with those of the new cluster.
  */
 #include "node/datadir/from_recovery_source.h"
 

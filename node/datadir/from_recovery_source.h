@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A new cluster of one member, made from what is left of an old one (decision 0012).
+ * Creates a new single-member cluster from the surviving data directories of an old one (decision
+ * 0012).
  *
- *   survivors ──copies──► the best one ──its log applied──► snapshot ──► a new data directory
- *                                                                        new cluster id, one voter
+ *   sources ──copies──► the best one ──its log applied──► snapshot ──► a new data directory
+ *                                                                      new cluster ID, one voter
  *
- * Everything is made in DATA_DIR.recovering. One rename at the end moves it into place.
+ * Everything is built in DATA_DIR.recovering, and moved into place by one final rename.
  */
 #ifndef SR_NODE_DATADIR_FROM_RECOVERY_SOURCE_H
 #define SR_NODE_DATADIR_FROM_RECOVERY_SOURCE_H
@@ -14,9 +15,9 @@
 #include "node/datadir/destination.h"
 #include "node/datadir/recovery_source.h"
 
-/* Look for signs that a member of the old cluster is alive. Such a sign is a survivor's file that
- * changed in the last minute, or a member's address that answers. Addresses come from the cluster
- * record and from @config. @report gets a sentence for each sign. Returns how many there are. */
+/* Checks for signs that a member of the old cluster is alive: a source file modified in the last
+ * minute, or a member address that accepts connections. Addresses come from the membership and from
+ * @config. Calls @report with a message for each sign, and returns their number. */
 size_t sr_recover_detect_live_members(const struct sr_config *config,
                                       const struct sr_recovery_source *sources, size_t count,
                                       void (*report)(const char *text));
@@ -28,10 +29,9 @@ struct sr_recovered {
     int64_t revision;
 };
 
-/* Make the data directory of @config, which must be missing or empty. It is made from @source,
- * whose log has been applied. @dest is that of the new directory, and place->work exists. The ids
- * of
- * @config are replaced. SR_EXISTS, and errors of the storage. */
+/* Creates the data directory of @config, which must be missing or empty, at @dest from @source,
+ * whose log has been applied. dest->work must exist. The IDs of @config are replaced. SR_EXISTS,
+ * and storage errors. */
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
                       const struct sr_destination *dest, struct sr_recovered *ret,
                       struct sr_err *err);

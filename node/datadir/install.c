@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a start finds, and what it does then:
+ * Installs a received snapshot at startup. The files that exist determine where to resume:
  *
  *   no complete                           nothing was installed, or all of it
- *   complete, incoming/state, state       begin with the first step
- *   complete, incoming/state              the old state is aside already: move the new one in
+ *   complete, incoming/state, state       start with the first step
+ *   complete, incoming/state              the old state was moved aside: move the new one in
  *   complete, state                       the state is the new one: the log is next
  */
 #include "node/datadir/install.h"
@@ -23,11 +23,11 @@
 #include "base/log.h"
 #include "node/consensus/core/log_start.h"
 
-/* An incomplete snapshot is removed if nobody has added to it for so long. */
+/* An incomplete snapshot is deleted if it has not been modified for this long. */
 #define STALE_S ((time_t)24 * 3600)
 
 struct paths {
-    char database[PATH_MAX]; /* of the state that is in its place */
+    char database[PATH_MAX]; /* of the current state */
     char incoming[PATH_MAX];
     char staged[PATH_MAX];
     char complete[PATH_MAX];
@@ -38,7 +38,7 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
 {
     int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
     return size >= 0 && size < PATH_MAX ? SR_OK
-                                        : sr_err_set(err, SR_INVALID, "%s: too long a path", dir);
+                                        : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
 }
 
 static int paths_of(const struct sr_datadir *dir, struct paths *ret, struct sr_err *err)
@@ -101,7 +101,9 @@ int sr_incoming_open(const struct sr_datadir *dir, char ret_path[PATH_MAX], stru
         return status;
     }
     if (exists(paths.complete)) {
-        return sr_err_set(err, SR_EXISTS, "%s: an image waits for a start", paths.incoming);
+        return sr_err_set(err, SR_EXISTS,
+                          "%s: a snapshot is waiting to be installed at the next start",
+                          paths.incoming);
     }
     if ((mkdir(paths.incoming, 0700) != 0 && errno != EEXIST) ||
         (mkdir(paths.staged, 0700) != 0 && errno != EEXIST)) {
@@ -140,7 +142,7 @@ bool sr_incoming_is_complete(const struct sr_datadir *dir)
     return paths_of(dir, &paths, NULL) == SR_OK && exists(paths.complete);
 }
 
-/* Remove the mark first. After a crash, what is left is then an incomplete snapshot. */
+/* Deletes the marker file first, so that a crash leaves only an incomplete snapshot. */
 static int discard(const struct sr_datadir *dir, const struct paths *paths, struct sr_err *err)
 {
     if (!exists(paths->incoming)) {
@@ -166,7 +168,7 @@ int sr_incoming_discard(const struct sr_datadir *dir, struct sr_err *err)
     return status == SR_OK ? discard(dir, &paths, err) : status;
 }
 
-/* ---- At a start ---- */
+/* ---- At startup ---- */
 
 struct installation {
     const struct sr_datadir *dir;
@@ -240,7 +242,7 @@ static int swap(struct installation *installation, struct sr_err *err)
     return status;
 }
 
-/* Everything else is durable: remove the mark, and then what is not needed any more. */
+/* Once everything else is durable, deletes the marker file and then the leftovers. */
 static int clean_up(struct installation *installation, struct sr_err *err)
 {
     int status = discard(installation->dir, &installation->paths, err);
@@ -248,11 +250,11 @@ static int clean_up(struct installation *installation, struct sr_err *err)
     return status == SR_OK ? remove_dir(installation->paths.replaced, err) : status;
 }
 
-/* The snapshot cannot be used, and the old state is whole: go on without it. */
+/* Discards an unusable snapshot. The old state is intact, and startup continues with it. */
 static int reject_snapshot(struct installation *installation, const char *reason,
                            struct sr_err *err)
 {
-    sr_log(SR_LOG_WARN, "node", "an image that came is not taken", "reason=\"%s\"", reason);
+    sr_log(SR_LOG_WARN, "node", "received snapshot rejected", "reason=\"%s\"", reason);
     return discard(installation->dir, &installation->paths, err);
 }
 
@@ -265,7 +267,7 @@ static int activate(struct installation *installation, bool staged, struct sr_er
     }
     step(installation);
     if (status == SR_OK) {
-        sr_log(SR_LOG_INFO, "node", "an image is adopted",
+        sr_log(SR_LOG_INFO, "node", "snapshot installed",
                "index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64, installation->point.index,
                installation->point.term, installation->point.revision);
         status = clean_up(installation, err);
@@ -294,7 +296,7 @@ static int install(struct installation *installation, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    return is_log_ahead ? reject_snapshot(installation, "the log is ahead of it", err)
+    return is_log_ahead ? reject_snapshot(installation, "the Raft log is ahead of it", err)
                         : activate(installation, staged, err);
 }
 
@@ -308,7 +310,7 @@ static int clean_stale(const struct sr_datadir *dir, const struct paths *paths, 
         return status;
     }
     if (stat(path, &info) == 0 && time(NULL) - info.st_mtime < STALE_S) {
-        return SR_OK; /* the receiver will go on with it */
+        return SR_OK; /* the receiver will resume it */
     }
     return discard(dir, paths, err);
 }
@@ -330,5 +332,5 @@ int sr_install(const struct sr_datadir *dir, const struct sr_install_options *op
     status = install(&installation, err);
     sr_buf_close(&installation.point.configuration);
     sr_raftlog_close(installation.log);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "adopt the image in %s", dir->path);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "install the snapshot in %s", dir->path);
 }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How a state that came as a snapshot (storage/snapshot/snapshot.h) replaces the node's own state.
- * This happens only when the node starts.
+ * Replaces the node's state with a received snapshot (storage/snapshot/snapshot.h). This happens
+ * only at startup.
  *
  *   DIR/incoming/state/     what a writer stages
- *   DIR/incoming/complete   the snapshot is whole, verified and synced; written last
+ *   DIR/incoming/complete   the snapshot is complete, verified, and synced; written last
  *
- *   staged ─sr_incoming_complete─► complete ─start: sr_install─►
- *     state/ aside as replaced/ ─► the staged state in its place ─► log begun after its point
+ *   staged ─sr_incoming_complete─► complete ─startup: sr_install─►
+ *     state/ renamed to replaced/ ─► staged state renamed to state/ ─► log restarted after it
  *
- * Every step is a rename, or can be repeated. So a crash leaves either the old state or the new
- * one, and the next start goes on.
+ * Every step is a rename or is idempotent. A crash therefore leaves either the old state or the new
+ * one, and the next startup resumes.
  */
 #ifndef SR_NODE_DATADIR_INSTALL_H
 #define SR_NODE_DATADIR_INSTALL_H
@@ -38,10 +38,10 @@ struct sr_install_options {
     void *arg;
 };
 
-/* If DIR/incoming has a complete snapshot, make its state the state of this node. Call it at a
- * start, before state and log are opened. A snapshot that cannot be read or is behind the log is
- * removed. So is an incomplete one that nobody has added to for a day. After a crash, call it
- * again. Its errors are those of opening the store and the log. */
+/* Installs the complete snapshot in DIR/incoming, if there is one. Call it at every startup, before
+ * the state and log are opened. A snapshot that is unreadable or behind the log is deleted, and so
+ * is an incomplete one that has not been modified for a day. Its errors are those of opening the
+ * store and the log. */
 int sr_install(const struct sr_datadir *dir, const struct sr_install_options *options,
                struct sr_err *err);
 

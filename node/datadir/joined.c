@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The file DIR/joined: a packed JoinReply, and the SHA-256 of it.
+ * Reads and writes DIR/joined: a packed JoinReply, followed by its SHA-256.
  */
 #include "node/datadir/joined.h"
 
@@ -38,13 +38,13 @@ int sr_joined_check(const Strongroom__JoinReply *joined, struct sr_err *err)
     if (joined == NULL || joined->cluster_id == 0 || joined->member_id == 0 ||
         joined->membership == NULL || joined->membership->n_members > SR_MEMBERS_MAX ||
         find_member(joined, joined->member_id) == NULL) {
-        return sr_err_set(err, SR_INVALID, "an answer without an identity");
+        return sr_err_set(err, SR_INVALID, "join response has no identity");
     }
     for (size_t i = 0; i < joined->membership->n_members; i++) {
         const Strongroom__MemberInfo *member = joined->membership->members[i];
         if (!sr_is_member(member, member->id != joined->member_id)) {
             return sr_err_set(err, SR_INVALID,
-                              "an answer in which the member %016" PRIx64 " is malformed",
+                              "join response in which member %016" PRIx64 " is malformed",
                               member->id);
         }
     }
@@ -71,7 +71,7 @@ static int parse(const char *path, const struct sr_buf *text, Strongroom__JoinRe
     uint8_t digest[HASH_BYTES];
     size_t size = text->size - HASH_BYTES;
     if (text->size <= HASH_BYTES || text->size > FILE_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "%s is cut or damaged", path);
+        return sr_err_set(err, SR_CORRUPT, "%s is truncated or corrupt", path);
     }
     hash(text->data, size, digest);
     Strongroom__JoinReply *joined = NULL;
@@ -80,7 +80,7 @@ static int parse(const char *path, const struct sr_buf *text, Strongroom__JoinRe
     }
     if (sr_joined_check(joined, NULL) != SR_OK) {
         strongroom__join_reply__free_unpacked(joined, NULL);
-        return sr_err_set(err, SR_CORRUPT, "%s is cut or damaged", path);
+        return sr_err_set(err, SR_CORRUPT, "%s is truncated or corrupt", path);
     }
     *ret = joined;
     return SR_OK;
@@ -161,7 +161,7 @@ int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joine
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         const Strongroom__MemberInfo *from = joined->membership->members[i];
-        bool is_vacant = *from->name == 0; /* nobody has taken this place yet */
+        bool is_vacant = *from->name == 0; /* no node has joined in this slot yet */
         if (from->id != joined->member_id && !is_vacant) {
             copy_member(&members[++kept], from);
         }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * DIR/joined: what the cluster told a node that joined it. node/cluster/join.c reads and writes
- * this file. node/datadir writes one for the first member of a new cluster.
+ * DIR/joined stores the cluster's response to this node's join request. node/cluster/join.c reads
+ * and writes this file. node/datadir writes one for the first member of a new cluster.
  */
 #ifndef SR_NODE_DATADIR_JOINED_H
 #define SR_NODE_DATADIR_JOINED_H
@@ -9,15 +9,16 @@
 #include "node/config/config.h"
 #include "proto/peer.pb-c.h"
 
-/* Whether @joined is complete. It needs ids, and a cluster record whose members are well-formed.
- * The member that has joined must be one of them. SR_INVALID. */
+/* Validates @joined: it needs IDs, and a well-formed membership that includes the joining member.
+ * SR_INVALID. */
 int sr_joined_check(const Strongroom__JoinReply *joined, struct sr_err *err);
 /* Read and check @dir/joined. Free the result with strongroom__join_reply__free_unpacked.
  * SR_NOT_FOUND (without @err), SR_CORRUPT, SR_IO. */
 int sr_joined_read(const char *dir, Strongroom__JoinReply **ret, struct sr_err *err);
 /* Create @dir if it is missing, and write the file. Synced when it returns. */
 int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct sr_err *err);
-/* Put ids and members into @config. SR_REJECTED: @joined is that of a member with another name. */
+/* Copies the IDs and members into @config. SR_REJECTED: @joined belongs to a member with another
+ * name. */
 int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joined,
                     struct sr_err *err);
 

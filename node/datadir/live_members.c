@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Signs that the old cluster is still alive. Two clusters that both take themselves for the real
- * one are worse than none. So before a new one is made, everything is checked that can be seen of
- * the old one.
+ * Detects signs that the old cluster is still running before a new one is created from it, because
+ * a split brain is worse than an outage.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -71,7 +70,7 @@ struct probed {
     size_t count;
 };
 
-/* If @address answers, say so. Each address is asked only once. */
+/* Reports @address if it accepts connections. Each address is probed only once. */
 static size_t probe_address(struct probed *probed, const char *address,
                             void (*report)(const char *text))
 {
@@ -87,7 +86,7 @@ static size_t probe_address(struct probed *probed, const char *address,
     if (!is_reachable(address)) {
         return 0;
     }
-    snprintf(text, sizeof(text), "something answers at %s, the address of a member", address);
+    snprintf(text, sizeof(text), "member address %s accepts connections", address);
     report(text);
     return 1;
 }

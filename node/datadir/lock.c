@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * flock(2) cannot be asked, only tried. So a question holds the lock for a moment, and a start
- * tries more than once.
+ * Takes and tests the data directory lock. flock(2) has no query, so a test briefly takes the lock,
+ * and startup retries.
  */
 #include "node/datadir/lock.h"
 
@@ -19,7 +19,7 @@
 
 static int open_lock(const char *dir, int flags)
 {
-    char path[PATH_MAX + 8]; /* the kernel refuses what was cut */
+    char path[PATH_MAX + 8]; /* the kernel rejects a path that was truncated */
     snprintf(path, sizeof(path), "%s/lock", dir);
     return open(path, flags | O_CLOEXEC, 0600);
 }

@@ -12,7 +12,7 @@
 /* Take the lock of @dir, until @ret_fd is closed. Blocks for up to 0.2 s. SR_REJECTED (it is in
  * use), SR_IO. */
 int sr_datadir_lock(const char *dir, int *ret_fd, struct sr_err *err);
-/* Whether somebody is known to hold it. Creates nothing. */
+/* Whether a process is known to hold the lock. Creates no file. */
 bool sr_datadir_is_locked(const char *dir);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The mark needs neither a block of the disk nor, but for its sync, a descriptor.
+ * Creates the marker file with mknod, which needs no disk block and no descriptor. Only the sync
+ * needs one.
  */
 #include "node/datadir/needs_check.h"
 
@@ -13,7 +14,7 @@
 #define FOLDER "/state"
 #define MARKER FOLDER "/needs-check"
 
-/* Without snprintf, which a signal handler must not call. Too long a path becomes an empty one. */
+/* Avoids snprintf, which is not async-signal-safe. A path that is too long becomes empty. */
 static const char *path_of(const char *data_dir, const char *name, char out[PATH_MAX])
 {
     out[0] = '\0';

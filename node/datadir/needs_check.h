@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The mark DIR/state/needs-check, an empty file. A node sets it when it meets damage or crashes. A
- * start that finds it checks everything before it serves, however long that takes (decision 0050).
+ * The empty marker file DIR/state/needs-check, which a node creates when it detects corruption or
+ * crashes. If it exists at startup, the node checks all data before serving, however long that
+ * takes (decision 0050).
  */
 #ifndef SR_NODE_DATADIR_NEEDS_CHECK_H
 #define SR_NODE_DATADIR_NEEDS_CHECK_H
 
 #include <stdbool.h>
 
-/* Whether the data directory @data_dir has the mark. */
+/* Whether @data_dir has the marker file. */
 bool sr_needs_check_is_set(const char *data_dir);
-/* Set the mark and sync it, as far as the disk allows. Safe in a signal handler. */
+/* Creates and syncs the marker file, best effort. Async-signal-safe. */
 void sr_needs_check_set(const char *data_dir);
-/* Remove the mark. If that fails, the next start only takes longer. */
+/* Deletes the marker file. If that fails, the next startup only takes longer. */
 void sr_needs_check_clear(const char *data_dir);
 
 #endif

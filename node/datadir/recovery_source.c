@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A survivor is locked, copied and opened like a node's directory. Then its log is read from the
- * end, to learn its last term and when a client last wrote.
+ * Locks and copies a recovery source, and opens the copy like a node's directory. Then reads its
+ * log backward to find its last term and the time of the last client write.
  */
 #include "node/datadir/recovery_source.h"
 
@@ -29,7 +29,7 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
 {
     int size = snprintf(out, PATH_MAX, "%s/%s", dir, name);
     return size >= 0 && size < PATH_MAX ? SR_OK
-                                        : sr_err_set(err, SR_INVALID, "%s: too long a path", dir);
+                                        : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
 }
 
 /* Take the lock without writing: the directory may be mounted read-only. */
@@ -45,8 +45,9 @@ static int acquire_lock(struct sr_recovery_source *source, struct sr_err *err)
         return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open %s", path);
     }
     if (flock(source->lock_fd, LOCK_EX | LOCK_NB) != 0) {
-        return errno == EWOULDBLOCK ? sr_err_set(err, SR_REJECTED, "a strongroomd runs on it")
-                                    : sr_err_errno(err, SR_IO, errno, "lock %s", path);
+        return errno == EWOULDBLOCK
+                   ? sr_err_set(err, SR_REJECTED, "in use by a running strongroomd")
+                   : sr_err_errno(err, SR_IO, errno, "lock %s", path);
     }
     return SR_OK;
 }
@@ -95,9 +96,9 @@ static int open_copy(struct sr_recovery_source *source, struct sr_err *err)
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "log");
 }
 
-/* ---- What it holds ---- */
+/* ---- Scanning the log ---- */
 
-/* When a client asked for the newest command of a batch; 0: the batch does not say. */
+/* The request time of the newest command in a batch; 0: unknown. */
 static uint64_t date_of(const struct sr_raftlog_entry *entry)
 {
     struct sr_batch_reader batch;
@@ -137,7 +138,7 @@ static int scan_log(struct sr_recovery_source *source, struct sr_err *err)
     }
     if (state->first_index > point.index + 1) {
         return sr_err_set(err, SR_CORRUPT,
-                          "its log begins at %" PRIu64 ", after its state at %" PRIu64,
+                          "its log starts at %" PRIu64 ", after its state at %" PRIu64,
                           state->first_index, point.index);
     }
     for (uint64_t index = state->last_index;
@@ -161,7 +162,7 @@ static int open_source(const char *dir, struct sr_master_key_source master_key, 
     *ret = (struct sr_recovery_source){.dir = dir, .master_key = master_key, .lock_fd = -1};
     int size = snprintf(ret->copy, sizeof(ret->copy), "%s", copy == NULL ? dir : copy);
     int status =
-        size < (int)sizeof(ret->copy) ? SR_OK : sr_err_set(err, SR_INVALID, "too long a path");
+        size < (int)sizeof(ret->copy) ? SR_OK : sr_err_set(err, SR_INVALID, "path is too long");
     if (status == SR_OK) {
         status = sr_datadir_identity(dir, &ret->cluster_id, &ret->member_id, err);
     }
@@ -221,7 +222,7 @@ const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recover
     return best;
 }
 
-/* ---- The rest of the log ---- */
+/* ---- Replaying the log ---- */
 
 int sr_recovery_source_replay(struct sr_recovery_source *source, struct sr_err *err)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What is left of a cluster that has lost its majority: the data directory of one of its members.
- * It is read through a copy, because even opening a directory may change it. So the original stays
- * as it is.
+ * Opens a recovery source: the data directory of a member of a cluster that has permanently lost
+ * quorum. Even opening a directory can modify it, so it is read through a copy.
  */
 #ifndef SR_NODE_DATADIR_RECOVERY_SOURCE_H
 #define SR_NODE_DATADIR_RECOVERY_SOURCE_H
@@ -24,10 +23,10 @@ struct sr_recovery_source {
 
     uint64_t cluster_id;
     uint64_t member_id;
-    uint64_t stored_index; /* the last index that its state had durably */
+    uint64_t stored_index; /* the durable applied index of its state */
     uint64_t last_term;    /* of the last entry of its log */
-    uint64_t written_ms; /* when a client asked for its last write, in ms since 1970; 0: unknown */
-    uint64_t changed_ms; /* when one of its files last changed */
+    uint64_t written_ms;   /* time of the last client write, in ms since 1970; 0: unknown */
+    uint64_t changed_ms;   /* when one of its files last changed */
 };
 
 /* Lock @dir, so that no node starts on it. Copy it to @copy, which must not exist, and open the
@@ -35,21 +34,19 @@ struct sr_recovery_source {
  * SR_CORRUPT, SR_IO, SR_NO_SPACE. */
 int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_key,
                             const char *copy, struct sr_recovery_source *ret, struct sr_err *err);
-/* The same without a copy. This changes the directory as a start of the node would: a torn end of
- * the log is cut off. */
+/* The same without a copy. Like a node's startup, this truncates a torn tail of the log. */
 int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key,
                                      struct sr_recovery_source *ret, struct sr_err *err);
 /* The copy stays on disk. */
 void sr_recovery_source_close(struct sr_recovery_source *source);
 
-/* The survivor whose log would win an election: its last entry has the latest term. If several have
- * that term, the longest log wins. */
+/* Returns the source whose log would win an election: the highest last term, then the longest
+ * log. */
 const struct sr_recovery_source *sr_recovery_source_best(const struct sr_recovery_source *sources,
                                                          size_t count);
 
-/* Apply all entries of the log that the state does not have yet, and make them durable. Nobody
- * knows any more which of them were committed. All are applied, since any may have been
- * acknowledged. */
+/* Durably applies all log entries that the state does not have yet. Which of them were committed is
+ * unknown, but any may have been acknowledged. */
 int sr_recovery_source_replay(struct sr_recovery_source *source, struct sr_err *err);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The file is in the clear and big-endian: format u32, the fields in the order below, CRC-32 u32.
+ * Reads and writes the scrub progress file. It is unencrypted and big-endian: format u32, the
+ * fields in the order below, CRC-32 u32.
  */
 #include "node/datadir/scrub_file.h"
 
@@ -82,7 +83,7 @@ void sr_scrub_file_write(const char *state_dir, const struct sr_scrub_progress *
     char path[PATH_MAX];
     pack(progress, &bytes);
     if (path_of(state_dir, path) && sr_file_replace(path, bytes.data, bytes.size, &err) != SR_OK) {
-        sr_log(SR_LOG_WARN, "scrub", "cannot note how far it is", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_WARN, "scrub", "failed to save scrub progress", "reason=\"%s\"", err.text);
     }
     sr_buf_close(&bytes);
 }

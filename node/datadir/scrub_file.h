@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * DIR/state/scrub: how far the scrub is, so that a node that often starts anew still gets through.
- * It lies beside the database, and goes when a snapshot replaces that. To lose it costs a pass.
+ * DIR/state/scrub stores the scrub's progress, so that a node that restarts often still completes a
+ * pass. It is next to the database, and is deleted when a snapshot replaces that. Losing it only
+ * restarts the pass.
  */
 #ifndef SR_NODE_DATADIR_SCRUB_FILE_H
 #define SR_NODE_DATADIR_SCRUB_FILE_H
@@ -9,14 +10,13 @@
 #include "storage/mvcc/scrub.h"
 
 struct sr_scrub_progress {
-    uint64_t completed_ms; /* when the last pass ended, since 1970; 0: never */
+    uint64_t completed_ms; /* when the last pass finished, since 1970; 0: never */
     bool is_running;
     struct sr_scrub store;
     uint64_t log_below; /* the store is done, segments below this number are left; 0: not yet */
 };
 
-/* Read the file in @state_dir. If it is missing, damaged or of another format, @ret is all zeros.
- */
+/* Reads the file in @state_dir. If it is missing, corrupt, or of another format, @ret is zeroed. */
 void sr_scrub_file_read(const char *state_dir, struct sr_scrub_progress *ret);
 /* Replace the file. A failure is logged, and has no other consequence. */
 void sr_scrub_file_write(const char *state_dir, const struct sr_scrub_progress *progress);

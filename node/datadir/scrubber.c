@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The thread takes a step, and rests for as long as its bytes take at the configured rate.
+ * Runs the scrub thread. After each step it sleeps long enough to stay at the configured rate.
  *
- *   waits ──due──► slices of the store ──► segments of the log, newest first ──► waits
+ *   idle ──due──► batches of the store ──► segments of the log, newest first ──► idle
  */
 #include "node/datadir/scrubber.h"
 
@@ -23,7 +23,7 @@
 #define BATCH_BYTES_MAX  (UINT64_C(1) << 20)
 #define SAVE_INTERVAL_NS (10 * NS_PER_S)
 #define RETRY_NS         (100 * NS_PER_MS)
-/* How often to look whether a pass is due. A node that has just started catches up meanwhile. */
+/* How often to check whether a pass is due. This also lets a restarted node catch up first. */
 #define POLL_INTERVAL_MS UINT64_C(60000)
 
 struct sr_scrubber {
@@ -37,7 +37,7 @@ struct sr_scrubber {
     bool stopping; /* under the mutex */
 };
 
-/* False: the thread is to end. */
+/* Returns false if the thread must exit. */
 static bool sleep_until(struct sr_scrubber *scrubber, uint64_t until_ns)
 {
     pthread_mutex_lock(&scrubber->mutex);
@@ -61,7 +61,7 @@ static uint64_t poll_interval_ns(const struct sr_scrubber *scrubber)
     return (interval_ms < POLL_INTERVAL_MS ? interval_ms : POLL_INTERVAL_MS) * NS_PER_MS;
 }
 
-/* A date in the future is due too: a clock that was wrong once must not put off the next pass. */
+/* A completion date in the future also makes a pass due, so that a wrong clock cannot delay it. */
 static bool wait_until_due(struct sr_scrubber *scrubber)
 {
     struct sr_scrub_progress *progress = &scrubber->progress;
@@ -74,7 +74,7 @@ static bool wait_until_due(struct sr_scrubber *scrubber)
     return progress->is_running;
 }
 
-/* Check a slice or a segment. SR_NOT_FOUND: nothing is left. */
+/* Checks one batch or segment. SR_NOT_FOUND: nothing is left. */
 static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err *err)
 {
     const struct sr_scrubber_options *options = &scrubber->options;
@@ -95,7 +95,7 @@ static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err
     return status == SR_AGAIN ? SR_OK : status;
 }
 
-/* Go on with the pass. SR_OK: it is complete. SR_AGAIN: the thread is to end. */
+/* Continues the pass. SR_OK: it is complete. SR_AGAIN: the thread must exit. */
 static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
 {
     uint64_t save_ns = 0;
@@ -128,13 +128,13 @@ static void *run(void *arg)
     int status = SR_OK;
 
     (void)pthread_setname_np(pthread_self(), "sr-scrub");
-    /* Not sr_background_thread: in the disk's idle class a read may wait for seconds, and the
-     * database grows while a slice waits. */
+    /* Not sr_background_thread: in the idle I/O class a read can wait for seconds, and the database
+     * grows while a batch is open. */
     (void)setpriority(PRIO_PROCESS, 0, NICE);
     while (status == SR_OK && wait_until_due(scrubber)) {
         status = run_pass(scrubber, &err);
         if (status == SR_OK) {
-            sr_log(SR_LOG_INFO, "scrub", "found no damage",
+            sr_log(SR_LOG_INFO, "scrub", "scrub completed; no corruption found",
                    "database_bytes=%" PRIu64 " compared_to_revision=%" PRId64,
                    progress->store.done_bytes, progress->store.indexed);
             *progress = (struct sr_scrub_progress){.completed_ms = sr_clock_wall_ms()};

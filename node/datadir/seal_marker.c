@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The mark is written in place, not renamed: its name alone seals, so it works on a full disk.
+ * Manages the seal marker file and the unseal socket. The marker is written in place, not renamed:
+ * its existence alone seals the node, so this works on a full disk.
  */
 #include "node/datadir/seal_marker.h"
 

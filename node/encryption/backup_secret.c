@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A new archive secret on request. It follows the old one as after the removal of a member
- * (decision 0041).
+ * Rotates the backup secret on request, in the same way as after the removal of a member (decision
+ * 0041).
  */
 #include "base/secret.h"
 #include "node/encryption/internal.h"
@@ -22,7 +22,7 @@ int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *
         Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
         change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME;
         change.set_secret_time = sr_clock_wall_ms();
-        for (size_t i = 0; i < catalog->n_entry; i++) { /* it is as old as what it has sealed */
+        for (size_t i = 0; i < catalog->n_entry; i++) { /* it is as old as its oldest backup */
             const Strongroom__BackupEntry *entry = catalog->entry[i];
             if (sr_backup_can_decrypt(catalog, entry) && entry->started_ms != 0 &&
                 entry->started_ms < change.set_secret_time) {
@@ -66,13 +66,14 @@ int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, str
         status = catalog->epoch > 0
                      ? propose_new_secret(rotation, catalog, actor, err)
                      : sr_err_set(err, SR_REJECTED,
-                                  "there is no archive secret: the cluster makes no backups");
+                                  "there is no backup secret: the cluster makes no backups");
     }
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (status == SR_OK) {
-        sr_log(SR_LOG_WARN, "encryption", "archives are sealed and signed with other keys",
-               "actor=\"%s\" hint=\"note the fingerprint that strongroom key list shows\"", actor);
-        (void)sr_backup_secret_backfill_time(rotation, err); /* or the leader does */
+        sr_log(SR_LOG_WARN, "encryption", "backup secret rotated",
+               "actor=\"%s\" hint=\"record the fingerprint that strongroom key list shows\"",
+               actor);
+        (void)sr_backup_secret_backfill_time(rotation, err); /* on failure, the leader does it */
     }
     return status;
 }

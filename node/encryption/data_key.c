@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The life of a data key:
+ * Rotates the data key. The old key goes through these stages:
  *
- *   active ─► resealing ─► waiting for the turn ─► (new start) ─► retiring ─► destroyed
+ *   active ─► re-encrypting ─► waiting for the restart lock ─► (restart) ─► retiring ─► destroyed
  *
- * Nothing records the step. The keyring, the state and the log each say which keys they have or
- * need, and the next step follows from that.
+ * The stage is not stored. It is derived from the keys that the keyring has and that the state and
+ * the log still need.
  */
 #include <stdio.h>
 #include <unistd.h>
@@ -29,7 +29,7 @@ static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change c
 int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
     int status = sr_rotation_check_membership(rotation, err);
-    /* The next frame will begin a segment, and should not wait for one. */
+    /* The next frame starts a new segment, and should not have to wait for one. */
     status = status == SR_OK ? sr_raftlog_prepare(rotation->options.log, err) : status;
     status = status == SR_OK ? change_keyring(rotation, SR_KEYRING_ROTATE, actor, err) : status;
     if (status == SR_OK) {
@@ -46,7 +46,7 @@ static bool is_current(const struct sr_rotation *rotation, const struct sr_store
 
 /* ---- The state ---- */
 
-/* Whether this node lags, and stages the snapshot of a member. That needs the room on the disk. */
+/* Whether this node is lagging and receiving a snapshot, which needs the disk space. */
 static bool needs_snapshot(const struct sr_rotation *rotation)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -66,7 +66,7 @@ static int update_copy(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_reencrypt *reencrypt = &rotation->reencrypt;
     int status = needs_snapshot(rotation)
-                     ? sr_err_set(err, SR_AGAIN, "this node fetches a snapshot")
+                     ? sr_err_set(err, SR_AGAIN, "this node is receiving a snapshot")
                      : SR_OK;
     if (status == SR_OK && !is_current(rotation, reencrypt->copy)) {
         status = sr_reencrypt_discard(reencrypt, err);
@@ -74,13 +74,14 @@ static int update_copy(struct sr_rotation *rotation, struct sr_err *err)
     }
     status = status == SR_OK ? sr_reencrypt_catch_up(reencrypt, err) : status;
     if (status != SR_OK && status != SR_CLOSED) {
-        struct sr_err ignored; /* the next attempt meets it again */
+        struct sr_err ignored; /* the next attempt will report it */
         (void)sr_reencrypt_discard(reencrypt, &ignored);
     }
     return status;
 }
 
-/* The node stops only if the source gives what it needs to start again. If not, the copy stays. */
+/* The node restarts only if the master key source provides the key that startup needs. Otherwise
+ * the copy is kept. */
 static int acquire_restart_lock(struct sr_rotation *rotation, struct sr_err *err)
 {
     if (sr_rotation_request_restart(rotation, false, err) != SR_OK) {
@@ -99,8 +100,8 @@ static int acquire_restart_lock(struct sr_rotation *rotation, struct sr_err *err
 
 int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
 {
-    /* There is nothing to copy before the first flush. And others should not wait through a copy.
-     */
+    /* There is nothing to copy before the first flush. And the restart lock must not be held during
+     * a copy. */
     if (sr_store_durable_index(rotation->options.store) == 0 ||
         (rotation->has_restart_lock && rotation->reencrypt.copy == NULL)) {
         return SR_OK;
@@ -113,8 +114,8 @@ int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
 
 /* ---- The log ---- */
 
-/* Whether a member is away or behind for a moment, and would need a snapshot if the log forgot now.
- */
+/* Whether a member is temporarily down or lagging, and would need a snapshot if the log were
+ * truncated now. */
 static bool is_any_member_lagging(const struct sr_rotation *rotation)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];

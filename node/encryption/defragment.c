@@ -41,7 +41,7 @@ static bool is_worth_copying(const struct sr_store *store)
     return is_worth;
 }
 
-/* SR_OK: the restart may begin. SR_AGAIN: call it again in the next round. */
+/* SR_OK: the restart may start. SR_AGAIN: call it again in the next round. */
 static int copy_and_lock(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_defragment_run *run = &rotation->defragment;
@@ -55,8 +55,8 @@ static int copy_and_lock(struct sr_rotation *rotation, struct sr_err *err)
     if (sr_rotation_now_ms() - run->copied_ms < LOCK_WAIT_MS) {
         return SR_AGAIN;
     }
-    (void)sr_reencrypt_discard(&rotation->reencrypt, err); /* the next copy meets an error again */
-    return sr_err_set(err, SR_TIMEOUT, "the cluster could not spare this node for a restart");
+    (void)sr_reencrypt_discard(&rotation->reencrypt, err); /* the next copy will report an error */
+    return sr_err_set(err, SR_TIMEOUT, "timed out waiting until this node can safely restart");
 }
 
 static void finish(struct sr_rotation *rotation, const struct sr_err *result)
@@ -87,7 +87,7 @@ bool sr_defragment_step(struct sr_rotation *rotation)
         run->index = sr_store_applied_index(rotation->options.store);
         sr_consensus_flush(rotation->options.consensus, run->index);
     }
-    /* A copy that a key rotation has begun must keep following the log. */
+    /* A copy started by a key rotation must keep following the log. */
     run->is_copying = run->is_copying || rotation->reencrypt.copy != NULL;
     if (!run->is_copying && !is_measured(rotation)) {
         return true;
@@ -97,7 +97,7 @@ bool sr_defragment_step(struct sr_rotation *rotation)
     if (status == SR_OK) {
         finish(rotation, &(struct sr_err){0});
     } else if (status != SR_AGAIN) {
-        sr_log(SR_LOG_WARN, "defragment", "failed", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_WARN, "defragment", "defragmentation failed", "reason=\"%s\"", err.text);
         finish(rotation, &err);
     }
     return true;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of struct sr_rotation, and what its files call of each other.
+ * The definition of struct sr_rotation, and the functions shared within node/encryption.
  */
 #ifndef SR_NODE_ENCRYPTION_INTERNAL_H
 #define SR_NODE_ENCRYPTION_INTERNAL_H
@@ -25,12 +25,12 @@ struct sr_rotation {
     struct sr_key_info recovery[SR_RECOVERY_KEYS_MAX];
     size_t recovery_count;
 
-    /* The thread's own. */
+    /* Only for the rotation thread. */
     struct sr_reencrypt reencrypt;
-    bool is_reencrypted;     /* and the node was told */
-    uint64_t truncate_index; /* former keys have sealed the log up to here */
-    uint64_t lock_epoch;     /* of the cluster record, when it was last looked at */
-    uint64_t lock_since_ms;  /* since when it has that epoch */
+    bool is_reencrypted;     /* the copy is ready, and the restart has started */
+    uint64_t truncate_index; /* the log is encrypted with previous keys up to here */
+    uint64_t lock_epoch;     /* of the membership, when it was last read */
+    uint64_t lock_since_ms;  /* when that epoch was first seen */
     bool has_restart_lock;
     uint64_t retry_after_ms; /* the lock is not requested before this, because of: */
     struct sr_err rejection;
@@ -49,17 +49,17 @@ static inline uint64_t sr_rotation_now_ms(void)
     return sr_clock_monotonic_ns() / 1000000u;
 }
 
-/* master_key.c. The three functions that change a kind of key need `changing`. */
+/* master_key.c. The three functions that rotate a kind of key require rotate_mutex. */
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
-/* Take a new master key if the present one is due. SR_NOT_FOUND: the source has none. */
+/* Rotates the master key if it is due. SR_NOT_FOUND: the source has no new one. */
 int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err);
-/* Ask the source for the master keys. SR_KEY: also if none of them wraps the keyring. Free @ret in
- * any case. This and the next need `changing`. */
+/* Gets the master keys from their source. SR_KEY: also if none of them wraps the keyring. Always
+ * free @ret. This and the next require rotate_mutex. */
 int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
                                 struct sr_err *err);
 int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys *master_keys,
                       enum sr_keyring_change change, const char *actor, struct sr_err *err);
-/* Fails as sr_rotation_get_master_keys. Takes `changing`. */
+/* Fails like sr_rotation_get_master_keys. Takes rotate_mutex. */
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err);
 
 /* rotation.c */
@@ -73,10 +73,11 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind);
 
 /* data_key.c */
 int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
-/* Take the next step towards the end of the former data keys. SR_AGAIN: it waits for others. */
+/* Takes the next step toward destroying the previous data keys. SR_AGAIN: waiting for other
+ * members. */
 int sr_data_key_step(struct sr_rotation *rotation, struct sr_err *err);
-/* Bring the copy of the state up to date, and restart with it if the cluster allows that now.
- * SR_OK or SR_AGAIN while it waits; is_reencrypted tells whether the restart has begun. */
+/* Brings the copy of the state up to date, and restarts with it if that is safe now. SR_OK, or
+ * SR_AGAIN while waiting; is_reencrypted shows whether the restart has started. */
 int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err);
 
 /* defragment.c: take the next step of a requested defragmentation. False: none is requested. */
@@ -84,17 +85,17 @@ bool sr_defragment_step(struct sr_rotation *rotation);
 
 /* backup_secret.c */
 int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
-/* Tell the catalogue how old its secret is, unless it knows. */
+/* Records the backup secret's creation time in the catalog, if it is missing. */
 int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *err);
 
 /* restart_lock.c */
-/* SR_AGAIN: the cluster cannot spare this node now. Otherwise, with @acquire, the turn is ours. */
+/* SR_AGAIN: this node cannot safely restart now. Otherwise, with @acquire, it holds the lock. */
 int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, struct sr_err *err);
-/* Release the restart lock if this node holds it, is caught up, and is not stopping. This also ends
- * the lock of a drain. Sets has_restart_lock. */
+/* Releases the restart lock if this node holds it, is caught up, and is not stopping. This also
+ * releases the lock of a drain. Sets has_restart_lock. */
 void sr_rotation_release_lock(struct sr_rotation *rotation);
 
-/* uses.c: of the active data key. Saving needs `changing`. */
+/* uses.c: of the active data key. Saving requires rotate_mutex. */
 uint64_t sr_uses_count(const struct sr_rotation *rotation);
 void sr_uses_set(struct sr_rotation *rotation, uint64_t uses);
 void sr_uses_load(struct sr_rotation *rotation);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists the keys, and says when each is due.
+ * Lists the keys, and computes when each is due for rotation.
  */
 #include "node/encryption/key_list.h"
 
@@ -15,7 +15,7 @@
 /* A key from further in the future was dated by a wrong clock, and is due. */
 #define FUTURE_MS_MAX (UINT64_C(30) * 86400000)
 
-/* @limit, less up to a tenth. Members that began together are not due together. */
+/* Reduces @limit by up to a tenth, so that members created together do not rotate together. */
 static uint64_t apply_jitter(const struct sr_rotation *rotation, uint64_t limit)
 {
     return limit - limit * (rotation->options.dir->member_id % 1000) / 10000;
@@ -59,7 +59,7 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
     for (size_t i = info.count - 1; i-- > 0;) {
         key = add_key(list, SR_DATA_KEY, "keyring", &info.data_keys[i]);
         key->percent = is_reencrypted ? 100 : atomic_load(&rotation->reencrypt.percent);
-        key->state = is_reencrypted ? "retiring" : key->percent == 100 ? "waiting" : "resealing";
+        key->state = is_reencrypted ? "retiring" : key->percent == 100 ? "waiting" : "reencrypting";
     }
     key->blocker = list->blockers[SR_DATA_KEY].text;
 }
@@ -78,7 +78,7 @@ static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list
         key->blocker = list->blockers[SR_BACKUP_SECRET_KEY].text;
         for (size_t i = catalog->n_retired_keys; i-- > 0;) {
             key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster", &(struct sr_key_metadata){0});
-            key->state = "former";
+            key->state = "retired";
             sr_fingerprint(catalog->retired_keys[i]->public_key.data, key->fingerprint);
         }
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a node tells of its keys. proto/encryption.proto says what the fields mean.
+ * The list of keys that a node reports. proto/encryption.proto documents the fields.
  */
 #ifndef SR_NODE_ENCRYPTION_KEY_LIST_H
 #define SR_NODE_ENCRYPTION_KEY_LIST_H
@@ -22,7 +22,7 @@ static inline const char *sr_key_kind_name(enum sr_key_kind kind)
     return names[kind];
 }
 
-/* Its texts live as long as the node and the list. */
+/* Its strings are valid as long as the node and the list. */
 struct sr_key_info {
     enum sr_key_kind kind;
     uint32_t id;

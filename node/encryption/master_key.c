@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What needs the master key: each change of the keyring. The source is asked anew each time.
+ * Changes the keyring, which requires the master key. The key is fetched from its source each time.
  */
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -37,7 +37,7 @@ int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
     return status;
 }
 
-/* Without an audit log this needs no majority. */
+/* Without an audit log this needs no quorum. */
 static int audit(struct sr_rotation *rotation, const char *operation, const char *detail,
                  const char *actor, struct sr_err *err)
 {
@@ -46,9 +46,10 @@ static int audit(struct sr_rotation *rotation, const char *operation, const char
     }
     enum sr_api_error error = sr_proposer_audit(rotation->options.proposer, operation, detail,
                                                 actor, SR_REQUEST_TIMEOUT_MS);
-    return error == SR_API_NONE ? SR_OK
-                                : sr_err_set(err, SR_REJECTED, "the audit log cannot record it: %s",
-                                             sr_api_error_text(error));
+    return error == SR_API_NONE
+               ? SR_OK
+               : sr_err_set(err, SR_REJECTED, "failed to write the audit entry: %s",
+                            sr_api_error_text(error));
 }
 
 int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys *master_keys,
@@ -58,9 +59,9 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
         const char *operation;
         const char *done;
     } names[] = {
-        [SR_KEYRING_REWRAP] = {"keys.rewrap", "a new master key wraps the keyring"},
-        [SR_KEYRING_ROTATE] = {"keys.rotate", "a new data key seals"},
-        [SR_KEYRING_DESTROY] = {"keys.destroy", "former data keys are destroyed"},
+        [SR_KEYRING_REWRAP] = {"keys.rewrap", "keyring rewrapped with a new master key"},
+        [SR_KEYRING_ROTATE] = {"keys.rotate", "data key rotated"},
+        [SR_KEYRING_DESTROY] = {"keys.destroy", "previous data keys destroyed"},
     };
     const struct sr_datadir *dir = rotation->options.dir;
     struct sr_keyring_metadata info;
@@ -71,7 +72,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
         change == SR_KEYRING_REWRAP
             ? &info.master_key
             : &info.data_keys[change == SR_KEYRING_ROTATE ? info.count - 1 : 0];
-    (void)snprintf(detail, sizeof(detail), "kind=%s node=%s former=%s",
+    (void)snprintf(detail, sizeof(detail), "kind=%s node=%s previous=%s",
                    change == SR_KEYRING_REWRAP ? "master" : "data", rotation->config->name,
                    previous->check);
     (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
@@ -81,33 +82,35 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
     }
     status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
     if (status == SR_OK) {
-        sr_log(SR_LOG_INFO, "encryption", names[change].done, "actor=\"%s\" former=%s", actor,
+        sr_log(SR_LOG_INFO, "encryption", names[change].done, "actor=\"%s\" previous=%s", actor,
                previous->check);
     } else {
-        sr_err_prefix(err,
-                      "the keyring may have changed or not: keep all master keys, and try again");
+        sr_err_prefix(
+            err, "the keyring may or may not have changed: keep all master keys, and try again");
         (void)audit(rotation, "keys.failed", detail, actor, NULL);
     }
     return status;
 }
 
-/* A key that stays is a failure, since the operator's next step destroys it. But a node whose key
- * was due may have been faster than its operator. */
+/* An unchanged key is an error, since the operator's next step destroys it. The exception is a node
+ * that has just rewrapped automatically because its key was due. */
 static int handle_unchanged_key(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    if (actor == rotation->config->name) { /* the very text: the node itself asks */
-        return sr_err_set(err, SR_NOT_FOUND, "it is overdue, and its source gives no new one");
+    if (actor == rotation->config->name) { /* same pointer: an automatic rotation */
+        return sr_err_set(err, SR_NOT_FOUND,
+                          "the master key is overdue, and its source provides no new one");
     }
     if (sr_rotation_now_ms() < atomic_exchange(&rotation->rewrapped_until_ms, 0)) {
         return SR_OK;
     }
     return sr_err_set(
         err, SR_NOT_FOUND,
-        "the master key stays, as it is the first that its source gives: put a new one in front of "
-        "it. If systemd hands it over, as with the package, restart the node then");
+        "master key unchanged: it is still the first key of its source; put a new one before it. "
+        "If it is a systemd credential, as with the package, then restart the node");
 }
 
-/* A source that makes a key each time would lock the node out. So it is asked twice. */
+/* The source is queried twice, because one that generates a key on each call would lock the node
+ * out. */
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
     struct sr_master_keys *master_keys = NULL;
@@ -124,7 +127,8 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
         if (status == SR_OK) {
             status = CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) == 0
                          ? sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err)
-                         : sr_err_set(err, SR_KEY, "the source gives another master key each time");
+                         : sr_err_set(err, SR_KEY,
+                                      "the source returns a different master key each time");
         }
     }
     sr_master_keys_free(master_keys);
@@ -132,8 +136,8 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
     return status;
 }
 
-/* Without being asked, a node takes a new master key only from a source that has its present one,
- * too. Any other may be a mistake. */
+/* An automatic rotation accepts a new master key only from a source that also has the current one.
+ * Any other source may be a mistake. */
 int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
 {
     if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {

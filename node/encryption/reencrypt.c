@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The snapshot is copied on a thread of low priority, at a limited rate. Following the log must be
- * faster than the cluster writes, so it takes its pace from that. Both write in small transactions:
- * a sync of the Raft log waits for all that the disk was given before.
+ * Builds the re-encrypted copy of the state. The snapshot is copied on a low-priority thread, at a
+ * limited rate. Replaying the log must outpace the cluster's writes, so it is throttled relative to
+ * them. Both use small transactions, because a sync of the Raft log waits for all earlier writes to
+ * the disk.
  */
 #include "node/encryption/reencrypt.h"
 
@@ -27,10 +28,10 @@
 
 #define PATH_BYTES (PATH_MAX + 32)
 #define MS_NS      UINT64_C(1000000)
-/* So many entries are applied at a time. A copy that lacks fewer is close behind. */
+/* Entries applied at a time. A copy that lags by fewer has caught up. */
 #define BATCH_ENTRIES     4
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
-/* A reader's time is limited. A copy is fast enough to need at most half of it. */
+/* A snapshot reader has a time limit. The copy runs fast enough to need at most half of it. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
 #define CATCH_UP_NS_MAX  (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 
@@ -49,7 +50,7 @@ static int exchange(const char *one, const char *other, struct sr_err *err)
                               other);
 }
 
-/* Make DIR/reencrypt/state, and find out now whether it can take the place of the state. */
+/* Creates DIR/reencrypt/state, and checks early that it can be exchanged with the state. */
 static int make_workdir(const struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char top[PATH_BYTES];
@@ -102,8 +103,9 @@ static int copy_chunks(struct copy_job *copy_job, struct sr_snapshot_writer *wri
         if (status == SR_LIMIT) {
             status = sr_clock_sleep(100, copy_job->reencrypt->stop) ? SR_OK : status;
         } else if (status == SR_OK) {
-            status = pace(copy_job, chunk.data.size) ? sr_snapshot_writer_put(writer, &chunk, err)
-                                                     : sr_err_set(err, SR_CLOSED, "the node stops");
+            status = pace(copy_job, chunk.data.size)
+                         ? sr_snapshot_writer_put(writer, &chunk, err)
+                         : sr_err_set(err, SR_CLOSED, "node is shutting down");
         }
     }
     sr_snapshot_reader_close(reader);
@@ -165,7 +167,7 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
         .memtable_entries_max = config->storage.memtable_entries,
         .memtable_bytes_max = TRANSACTION_BYTES,
         .index_buffer_entries_max = config->storage.index_buffer_entries,
-        /* The copy gives up before the node has to refuse writes. */
+        /* The copy aborts before the node would have to reject writes. */
         .disk_reserve_bytes = 2 * config->storage.disk_reserve_bytes,
         .check_bytes_max = 1, /* the writer has checked all of it */
     };
@@ -181,7 +183,7 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
     if (free_bytes < needed) {
         return sr_err_set(err, SR_NO_SPACE,
                           "a copy of the state needs %" PRIu64
-                          " MiB of free disk, and there are %" PRIu64,
+                          " MiB of free disk space; available: %" PRIu64,
                           needed >> 20, free_bytes >> 20);
     }
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
@@ -195,7 +197,7 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
 
 /* ---- The log ---- */
 
-/* Where the copy began to catch up, and how long it has rested since. */
+/* Where the catch-up started, and how long it has slept since. */
 struct catch_up {
     uint64_t copy_index;
     uint64_t state_index;
@@ -203,9 +205,9 @@ struct catch_up {
     uint64_t slept_ns;
 };
 
-/* At full speed the copy would take processors and disk from the clients. So it rests while it is
- * faster than the state by more than a half, and has worked for more than an eighth of the time. It
- * does not rest in the second half of the time that it is given. */
+/* At full speed the copy would take CPU and disk from the clients. So it sleeps while it is over
+ * 1.5 times as fast as the state and has worked for more than an eighth of the time. It does not
+ * sleep in the second half of its time limit. */
 static void throttle(const struct sr_reencrypt *reencrypt, struct catch_up *catch_up)
 {
     uint64_t done = sr_store_applied_index(reencrypt->copy) - catch_up->copy_index;
@@ -239,7 +241,7 @@ int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
         reencrypt->flushed_ns = durably ? sr_clock_monotonic_ns() : reencrypt->flushed_ns;
         sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->copy) + 1);
         if (!sr_store_has_space(reencrypt->copy)) {
-            return sr_err_set(err, SR_NO_SPACE, "the disk has no room for the copy of the state");
+            return sr_err_set(err, SR_NO_SPACE, "not enough disk space for the copy of the state");
         }
         if (last >= applied) {
             atomic_store(&reencrypt->percent, 100);
@@ -250,10 +252,10 @@ int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
         }
         throttle(reencrypt, &catch_up);
     }
-    return sr_err_set(err, SR_CLOSED, "the node stops");
+    return sr_err_set(err, SR_CLOSED, "node is shutting down");
 }
 
-/* ---- The end ---- */
+/* ---- Discarding and installing ---- */
 
 static void close_copy(struct sr_reencrypt *reencrypt)
 {
@@ -288,8 +290,8 @@ int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
     close_copy(reencrypt);
     atomic_store(&reencrypt->percent, 0);
     if (access(path_of(reencrypt, "", path), F_OK) == 0) {
-        /* It may hold what the log is asked to forget. And an exchange must be durable before the
-         * old state goes. */
+        /* Hold the log, because the directory may contain data that a log truncation is meant to
+         * destroy. And an exchange must be durable before the old state is deleted. */
         sr_consensus_hold(reencrypt->consensus, 1);
         status = sr_file_sync_dir(reencrypt->dir->path, err);
         if (status == SR_OK) {
@@ -325,7 +327,7 @@ int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err)
                                    sr_store_applied_index(reencrypt->store), true, err);
     status = status == SR_OK ? compare(reencrypt, err) : status;
     close_copy(reencrypt);
-    /* What is left of a member's snapshot may need the old key. */
+    /* A partially received snapshot may need the old key. */
     status = status == SR_OK ? sr_incoming_discard(reencrypt->dir, err) : status;
     status = status == SR_OK ? sr_file_sync_dir(path, err) : status;
     status = status == SR_OK ? exchange(path, reencrypt->dir->state_path, err) : status;

@@ -12,10 +12,10 @@
 /* The lock is kept this long after a start, while clients reconnect. It is also kept this long
  * after it was acquired, so that a drain has time to begin. */
 #define LOCK_HOLD_MS_MIN 2000
-/* A member that has not come back by then counts as any other that is down. It is longer than any
- * client.drain_timeout. */
+/* A member that has not returned by then is treated like any other that is down. This is longer
+ * than any client.drain_timeout. */
 #define LOCK_HOLD_MS_MAX ((uint64_t)15 * 60 * 1000)
-/* The leader tells each second how far the members are. */
+/* The leader reports the members' progress every second. */
 #define PROGRESS_AGE_MS_MAX 2000
 
 static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member,
@@ -30,8 +30,8 @@ static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member
                                err);
 }
 
-/* The rule of a drain holds. But if all members are healthy, no better time will come: a cluster of
- * one or two pauses. */
+/* Applies the rules of a drain. But if all members are healthy, waiting cannot help, so a cluster
+ * of one or two members accepts a brief outage. */
 static int check_safe_to_restart(struct sr_rotation *rotation,
                                  const Strongroom__Membership *membership, struct sr_err *err)
 {
@@ -42,7 +42,7 @@ static int check_safe_to_restart(struct sr_rotation *rotation,
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
     if (age_ms > PROGRESS_AGE_MS_MAX || sr_cluster_member(membership, self) == NULL) {
-        return sr_err_set(err, SR_AGAIN, "no leader tells how the members are");
+        return sr_err_set(err, SR_AGAIN, "no recent member status from a leader");
     }
     if (sr_removal_is_pending(membership, progress, count)) {
         return sr_rotation_outcome(SR_API_MEMBER_LEAVING, err);
@@ -58,7 +58,7 @@ static int check_safe_to_restart(struct sr_rotation *rotation,
     if (!all_healthy && sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
                                           (int)rotation->config->cluster.zone_failure_tolerance,
                                           reason) != SR_RULE_NONE) {
-        return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", reason);
+        return sr_err_set(err, SR_AGAIN, "this node cannot safely restart: %s", reason);
     }
     return SR_OK;
 }
@@ -141,7 +141,7 @@ void sr_rotation_release_lock(struct sr_rotation *rotation)
         is_caught_up(rotation) && rotation->serving_since_ms != 0 &&
         now_ms >= rotation->serving_since_ms + LOCK_HOLD_MS_MIN &&
         now_ms >= rotation->lock_since_ms + LOCK_HOLD_MS_MIN) {
-        (void)propose(rotation, membership->epoch, 0, &err); /* or in the next round */
+        (void)propose(rotation, membership->epoch, 0, &err); /* retried in the next round */
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The thread that looks after the keys, and what all kinds of them have in common.
+ * Runs the key rotation thread, and contains the logic shared by all kinds of keys.
  */
 #include "node/encryption/rotation.h"
 
@@ -16,7 +16,7 @@
 /* The pause after a failure doubles up to this. */
 #define PAUSE_MS_MAX (60 * MINUTE_MS)
 
-/* It outlives the start that follows it. Otherwise the node would start anew again and again. */
+/* Survives the in-process restart, which would otherwise repeat endlessly. */
 static struct sr_err install_failure;
 
 int sr_rotation_check_membership(const struct sr_rotation *rotation, struct sr_err *err)
@@ -31,7 +31,7 @@ int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err)
     return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
-/* Note what keeps keys of @kind from changing, and log it once. */
+/* Records what blocks the rotation of @kind, and logs it once. */
 static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int status,
                         const struct sr_err *err)
 {
@@ -40,9 +40,8 @@ static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int
     rotation->blockers[kind] = status == SR_OK ? (struct sr_err){0} : *err;
     pthread_mutex_unlock(&rotation->mutex);
     if (is_new && !atomic_load(&rotation->stop)) {
-        sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "encryption",
-               "a change of keys waits", "kind=%s reason=\"%s\"", sr_key_kind_name(kind),
-               err->text);
+        sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "encryption", "key rotation blocked",
+               "kind=%s reason=\"%s\"", sr_key_kind_name(kind), err->text);
     }
 }
 
@@ -101,7 +100,7 @@ static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *e
     return status == SR_OK ? rotate_if_due(rotation, SR_BACKUP_SECRET_KEY, err) : status;
 }
 
-/* What is done again and again for one kind of key. */
+/* A periodic task for one kind of key. */
 struct task {
     int (*run)(struct sr_rotation *rotation, struct sr_err *err);
     uint64_t interval_ms;
@@ -114,7 +113,7 @@ static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct
     struct sr_err err = {0};
     pthread_mutex_lock(&rotation->mutex);
     if (rotation->blockers[kind].text[0] == 0) {
-        task->pause_ms = task->interval_ms; /* also after a change on request */
+        task->pause_ms = task->interval_ms; /* also after a requested rotation */
     }
     pthread_mutex_unlock(&rotation->mutex);
     if (sr_rotation_now_ms() - task->done_ms < task->pause_ms) {
@@ -147,7 +146,7 @@ static void *rotation_main(void *arg)
         [SR_BACKUP_SECRET_KEY] = {.run = maintain_backup_secret, .interval_ms = SECOND_MS}};
     uint64_t saved_ms = rotation->started_ms;
     struct sr_err err;
-    (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step meets an error again */
+    (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step will report an error */
     while (!rotation->is_reencrypted && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
         sr_rotation_release_lock(rotation);
         bool is_defragmenting = sr_defragment_step(rotation);
@@ -166,7 +165,7 @@ static void *rotation_main(void *arg)
         rotation->options.on_reencrypted(rotation->options.arg);
     }
     while (rotation->is_reencrypted && sr_reencrypt_catch_up(&rotation->reencrypt, &err) == SR_OK) {
-        (void)sr_clock_sleep(ROUND_MS, &rotation->stop); /* the clients drain */
+        (void)sr_clock_sleep(ROUND_MS, &rotation->stop); /* while clients drain */
     }
     return NULL;
 }
@@ -204,7 +203,7 @@ void sr_rotation_stop(struct sr_rotation *rotation)
     if (rotation != NULL) {
         atomic_store(&rotation->stop, true);
         pthread_join(rotation->thread, NULL);
-        pthread_mutex_lock(&rotation->rotate_mutex); /* a change on request may still run */
+        pthread_mutex_lock(&rotation->rotate_mutex); /* a requested rotation may still run */
         pthread_mutex_unlock(&rotation->rotate_mutex);
     }
 }
@@ -220,10 +219,10 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
     }
     if (is_healthy && rotation->is_reencrypted) {
         if (sr_reencrypt_install(&rotation->reencrypt, &err) == SR_OK) {
-            sr_log(SR_LOG_INFO, "encryption", "the resealed state is in place", "");
+            sr_log(SR_LOG_INFO, "encryption", "re-encrypted state installed", "");
         } else {
-            sr_log(SR_LOG_ERROR, "encryption", "the resealed state is not taken", "reason=\"%s\"",
-                   err.text);
+            sr_log(SR_LOG_ERROR, "encryption", "failed to install the re-encrypted state",
+                   "reason=\"%s\"", err.text);
             install_failure = err;
         }
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes the keys of a node while it serves: on request, by age, and by count of uses. A thread
- * sees each change to its end, also after a crash (decisions 0063 and 0064).
+ * Rotates a node's keys while it serves: on request, by age, and by number of uses. A background
+ * thread completes each rotation, also after a crash (decisions 0063 and 0064).
  */
 #ifndef SR_NODE_ENCRYPTION_ROTATION_H
 #define SR_NODE_ENCRYPTION_ROTATION_H
@@ -22,28 +22,28 @@ struct sr_rotation_options {
     struct sr_proposer *proposer;
     struct sr_defragment_queue *defragment; /* served by the same thread, with the same copy */
     const atomic_bool *stopping;            /* the node is shutting down */
-    /* The state is resealed, and it is this node's turn: stop gracefully, and start again. Called
-     * once, on the thread. */
+    /* The state is re-encrypted, and this node holds the restart lock: shut down gracefully and
+     * restart. Called once, on the rotation thread. */
     void (*on_reencrypted)(void *arg);
     void *arg;
 };
 
 struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
                                       const struct sr_config *config);
-/* The node serves on all its ports: its turn may end. */
+/* The node is serving on all its ports, so the restart lock may be released. */
 void sr_rotation_set_serving(struct sr_rotation *rotation);
-/* Go on with @config, which outlives the rotation. Reads files. Any thread but a loop. */
+/* Applies @config, which must outlive the rotation. Reads files, so not on an event loop. */
 void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config *config);
-/* End the thread, and refuse changes. After the proposer has stopped, and before
- * consensus do. NULL is fine. */
+/* Stops the thread and rejects further rotations. Call it after the proposer has stopped, and
+ * before consensus does. Accepts NULL. */
 void sr_rotation_stop(struct sr_rotation *rotation);
-/* Right before store and log are closed. After on_reencrypted, and if the node @is_healthy, this
- * puts the resealed state into place. NULL is fine. */
+/* Call it right before the store and log are closed. After on_reencrypted, and if the node
+ * @is_healthy, this installs the re-encrypted state. Accepts NULL. */
 void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy);
 
-/* Change the master key, the data key or the archive secret, in the name of @actor. Returns when
- * the new key is in use. SR_NOT_FOUND: the source has no new master key. SR_KEY: the source failed.
- * SR_REJECTED, SR_AGAIN, SR_IO, SR_NO_SPACE. Blocks. Any thread but a loop. */
+/* Rotates the master key, the data key, or the backup secret on behalf of @actor. Returns when the
+ * new key is in use. SR_NOT_FOUND: the source has no new master key. SR_KEY: the source failed.
+ * SR_REJECTED, SR_AGAIN, SR_IO, SR_NO_SPACE. Blocks, so not on an event loop. */
 int sr_rotation_rotate(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
                        struct sr_err *err);
 /* The keys as they are now; release the list with sr_free. Does not block. Any thread. */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counts the records and log frames that the active data key has sealed. The copy of the state does
- * not count: a large state would use up each new key at once.
+ * Counts the records and log frames that the active data key has encrypted. Re-encrypting the state
+ * does not count, or a large state would use up each new key immediately.
  *
- * DIR/key-uses has the key's id and the count. A crash loses the last minute. That only delays a
+ * DIR/key-uses holds the key's ID and the count. A crash loses the last minute, which only delays a
  * rotation: no nonce depends on this count.
  */
 #include <inttypes.h>
@@ -22,7 +22,7 @@ static const char *path_of(const struct sr_rotation *rotation, char out[PATH_BYT
     return out;
 }
 
-/* Each frame has a sync of its own. */
+/* The log syncs once per frame, so its sync count is its frame count. */
 static uint64_t since_start(const struct sr_rotation *rotation)
 {
     return sr_store_encrypted_count(rotation->options.store) +

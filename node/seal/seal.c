@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The threads here are started in advance: a node under attack may not get any.
+ * Seals the process. The threads are started in advance, because a node under attack may be unable
+ * to create any.
  */
 #include "node/seal/seal.h"
 
@@ -82,7 +83,8 @@ void sr_seal_finish(void)
     }
 }
 
-/* The next program writes the mark, too, and tells if that fails. This one is for a crash. */
+/* Writes the marker in case of a crash. The re-executed process writes it too, and reports
+ * errors. */
 static void *run_marker(void *arg)
 {
     while (sem_wait(&marker_sem) != 0) {

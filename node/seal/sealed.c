@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Whatever fails here is tried again. To end would invite a restart, and the mark that keeps a
- * restart sealed may be just what is missing.
+ * Runs a sealed node. Every failure is retried, because exiting would trigger a restart, and the
+ * marker file that keeps a restart sealed may be what failed.
  */
 #include "node/seal/sealed.h"
 
@@ -70,7 +70,7 @@ bool sr_sealed_resume(const char *program)
     unsetenv(SR_SEAL_NOTE_VARIABLE);
     closefrom(3); /* LMDB and curl leave some open */
     kill_commands();
-    (void)prctl(PR_SET_NAME, basename(program)); /* or it is "exe" */
+    (void)prctl(PR_SET_NAME, basename(program)); /* otherwise it is "exe" */
     sealed.is_resumed = true;
     return true;
 }
@@ -121,7 +121,7 @@ static void open_port(const struct sr_config *config, struct sr_err *err)
     }
 }
 
-/* Get what is still missing. @err has the last failure. */
+/* Retries the setup steps that have not succeeded yet. @err gets the last failure. */
 static void set_up(const char *path, struct sr_err *err)
 {
     if (sealed.admin == NULL &&
@@ -151,7 +151,7 @@ static void respond(const char *text)
     sealed.caller = -1;
 }
 
-/* True: somebody who may wants the node unsealed, and @ret has its configuration. */
+/* Returns true if an authorized user requested an unseal. @ret then has the configuration. */
 static bool accept_request(const char *path, struct sr_config **ret)
 {
     char request[sizeof(SR_UNSEAL_REQUEST) + 1] = "";
@@ -163,7 +163,7 @@ static bool accept_request(const char *path, struct sr_config **ret)
     if (!is_readable(sealed.caller, REQUEST_MS) ||
         recv(sealed.caller, request, sizeof(request) - 1, MSG_DONTWAIT) <= 0 ||
         strcmp(request, SR_UNSEAL_REQUEST) != 0) {
-        respond("not a request");
+        respond("invalid request");
     } else if (getsockopt(sealed.caller, SOL_SOCKET, SO_PEERCRED, &sealed.peer,
                           &(socklen_t){sizeof(sealed.peer)}) != 0 ||
                (sealed.peer.uid != 0 && sealed.peer.uid != geteuid())) {
@@ -183,13 +183,14 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
     sealed.config = *config;
     *config = NULL;
     sr_log(SR_LOG_ERROR, "node", "sealed",
-           "note=\"%s\" hint=\"when the threat is over, run strongroom unseal here\"", sealed.note);
+           "note=\"%s\" hint=\"when the threat is over, run strongroom node unseal here\"",
+           sealed.note);
     for (unsigned ticks = 0; ticks == 0 || !*stop; ticks++) {
         struct sr_err missing = {0};
         set_up(path, &missing);
         if (missing.status != SR_OK && ticks % TICKS_PER_LOG_LINE == 2) {
-            sr_log(SR_LOG_ERROR, "node", "sealed, but not ready to wait", "reason=\"%s\"",
-                   missing.text);
+            sr_log(SR_LOG_ERROR, "node", "sealed, but setup is incomplete; retrying",
+                   "reason=\"%s\"", missing.text);
         }
         bool has_request = is_readable(sealed.listener, TICK_MS);
         while (waitpid(-1, NULL, WNOHANG) > 0) {
@@ -219,7 +220,8 @@ void sr_sealed_close_port(void)
     sealed.config = NULL;
 }
 
-/* Note the seal for the audit, unless that has it; and then this attempt to end it. */
+/* Spools the audit event for the seal, unless it is already recorded, and then this unseal
+ * attempt. */
 static int audit_attempt(const struct sr_err *failure, struct sr_err *err)
 {
     char text[SR_ERR_TEXT_MAX + 64];
@@ -249,12 +251,12 @@ void sr_sealed_respond(const struct sr_err *failure)
         failure = &err;
     }
     if (failure == NULL && *sr_seal_flag()) {
-        sr_seal_finish(); /* its mark may be the one that we have removed */
-        sr_err_set(&err, SR_REJECTED, "it was sealed again meanwhile");
+        sr_seal_finish(); /* we may have just deleted its marker */
+        sr_err_set(&err, SR_REJECTED, "the node was sealed again during the unseal");
         failure = &err;
     }
-    if (failure != NULL) { /* the start may have had keys already */
-        sr_log(SR_LOG_ERROR, "node", "not unsealed", "uid=%u reason=\"%s\"", sealed.peer.uid,
+    if (failure != NULL) { /* startup may already have loaded keys */
+        sr_log(SR_LOG_ERROR, "node", "failed to unseal", "uid=%u reason=\"%s\"", sealed.peer.uid,
                failure->text);
         respond(failure->text);
         sr_log_flush();

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * execve gives a process fresh memory, but two things are missing. The kernel frees the old pages
- * without clearing them. And it waits for all threads to die, which one on a hung disk does not.
+ * Re-executes the process and overwrites its old memory. execve alone is not enough: the kernel
+ * frees the old pages without clearing them, and it waits for all threads to die, which one on a
+ * hung disk does not.
  *
- * So a second process, the wiper, shares the old memory and overwrites it. It must not begin while
- * a thread can still run: that one would go on to write records under a key of zeros.
+ * So a second process, the wiper, shares the old memory and overwrites it. It must not start while
+ * a thread can still run, which would then write records under an all-zero key.
  */
 #include "node/seal/wipe.h"
 
@@ -38,7 +39,7 @@
 #endif
 
 struct wiper {
-    int pipe[2]; /* it ends when execve is done */
+    int pipe[2]; /* closed when execve completes */
     pid_t process;
     _Atomic pid_t canary; /* an idle thread: once it is dead, the kernel has killed all */
     uintptr_t own_start;  /* the stack of the calling thread, with the wiper's own in it */
@@ -134,8 +135,8 @@ static int run_wiper(void *arg)
         shut_down_connections(wiper);
     }
     closefrom(1);
-    /* First what stays out of core dumps: keys and memtables. The rest has to wait for a stuck
-     * thread, since the disk may yet take the buffer that it is writing. */
+    /* First wipe what is excluded from core dumps: keys and memtables. The rest must wait for a
+     * stuck thread, since the disk may still read the buffer that it is writing. */
     wipe_memory(wiper, " dd");
     while (!is_exec_done(-1)) {
     }
@@ -185,13 +186,12 @@ static bool start_wiper(struct wiper *wiper, char *stack_top)
 void sr_wipe_and_exec(char *const argv[], char *const envp[], int exit_code)
 {
     static const char text[] =
-        "level=fatal component=node msg=\"sealed, but cannot run itself again\"\n";
+        "level=fatal component=node msg=\"sealed, but failed to re-execute\"\n";
     _Alignas(16) char stack[STACK_BYTES];
     struct wiper wiper = prepared; /* on the one stack that is not wiped */
     if (HAS_WIPER && !start_wiper(&wiper, stack + sizeof(stack))) {
-        static const char warning[] =
-            "level=error component=node msg=\"no process for the wiper: the "
-            "old memory is freed, but not overwritten\"\n";
+        static const char warning[] = "level=error component=node msg=\"failed to start the wiper "
+                                      "process: the old memory is freed, but not overwritten\"\n";
         sr_log_emergency(warning, sizeof(warning) - 1);
     }
     execve("/proc/self/exe", argv, envp);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The thread waits until a snapshot is wanted, and then makes attempts until one succeeds. An
- * attempt goes on from what earlier ones have staged. Only what is damaged, or no longer ahead of
- * our own state, is thrown away.
+ * Runs the receiver thread. It waits until a snapshot is needed, and then retries until an attempt
+ * succeeds. Each attempt resumes from what earlier ones have staged. Staged data is discarded only
+ * if it is corrupt, or no longer ahead of this node's state.
  */
 #include "node/snapshot/receiver.h"
 
@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "node/snapshot/receiver_internal.h"
 
-/* How long a snapshot counts as wanted. The leader says so each second. */
+/* How long a snapshot request stays valid. The leader repeats it every second. */
 #define REQUEST_TTL_MS 5000
 #define PAUSE_MAX_MS   30000
 
@@ -25,7 +25,7 @@ static uint64_t now_ms(void)
     return sr_clock_monotonic_ns() / 1000000;
 }
 
-/* Block until a snapshot is wanted; 0: stop. */
+/* Blocks until a snapshot is needed, and returns the member to fetch it from; 0: stop. */
 static uint64_t await_request(struct sr_snapshot_receiver *receiver)
 {
     uint64_t member = 0;
@@ -51,13 +51,13 @@ static void *run_receiver(void *arg)
         int status = sr_snapshot_receiver_attempt(receiver, member, &err);
         if (status == SR_OK) {
             sr_count(&receiver->metrics.snapshots_received, 1);
-            sr_log(SR_LOG_INFO, "snapshot", "complete, starting anew to adopt it", "");
+            sr_log(SR_LOG_INFO, "snapshot", "snapshot received; restarting to install it", "");
             options->on_complete(options->arg);
             return NULL;
         }
         if (status != SR_CLOSED) {
             sr_count(&receiver->metrics.failures, 1);
-            sr_log(SR_LOG_WARN, "snapshot", "not received, trying again",
+            sr_log(SR_LOG_WARN, "snapshot", "failed to receive snapshot; retrying",
                    "member=%016" PRIx64 " reason=\"%s\"", member, err.text);
         }
         bool made_progress = sr_counter_read(&receiver->metrics.received_bytes) != before;

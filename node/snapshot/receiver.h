@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fetches a snapshot from the leader, when the leader says that its log no longer reaches back to
- * us. One thread does it, one snapshot at a time:
+ * Fetches a snapshot from the leader when the leader's log no longer has the entries that this node
+ * needs. One thread does this, one snapshot at a time:
  *
- *   (idle) ──wanted──► connect ──► stage chunk by chunk ──► read back, verify, sync ──► complete
- *              ▲           │ broken, refused, no space: keep what is durable, and pause
+ *   (idle) ──needed──► connect ──► stage chunk by chunk ──► read back, verify, sync ──► complete
+ *              ▲           │ disconnected, rejected, no space: keep what is durable, and back off
  *              └───────────┘
  *
- * After a broken connection or a crash, the receiver goes on where it was, if the sender still has
- * that snapshot open. Otherwise it begins anew. Once everything is staged, it needs no sender any
- * more: after a crash it only reads everything back again. When the snapshot is complete, the node
- * must restart, since only a start installs it (node/datadir/install.h).
+ * After a lost connection or a crash, the receiver resumes if the sender still has that snapshot
+ * open, and otherwise starts over. Once everything is staged, no sender is needed: after a crash it
+ * only verifies everything again. When the snapshot is complete, the node must restart, since only
+ * startup installs it (node/datadir/install.h).
  */
 #ifndef SR_NODE_SNAPSHOT_RECEIVER_H
 #define SR_NODE_SNAPSHOT_RECEIVER_H
@@ -34,7 +34,7 @@ struct sr_snapshot_source {
 struct sr_snapshot_receiver_options {
     uint64_t cluster_id;
     uint64_t member_id;
-    const struct sr_keyring *keyring; /* seals what is staged */
+    const struct sr_keyring *keyring; /* encrypts the staged data */
     struct sr_store *store;           /* this node's state: a snapshot must be ahead of it */
     size_t map_bytes;                 /* this and the next as for the store */
     uint64_t disk_reserve_bytes;
@@ -45,7 +45,7 @@ struct sr_snapshot_receiver_options {
     int (*stage)(void *arg, char ret_path[PATH_MAX], struct sr_err *err); /* SR_EXISTS: complete */
     int (*complete)(void *arg, struct sr_err *err);
     int (*discard)(void *arg, struct sr_err *err);
-    /* Find out where @member is. False: nobody knows. Called on the receiver's thread. */
+    /* Looks up @member's address. False: unknown. Called on the receiver's thread. */
     bool (*find)(void *arg, uint64_t member, struct sr_snapshot_source *ret_source);
     /* A complete snapshot waits: restart the node. Called once, on the receiver's thread. */
     void (*on_complete)(void *arg);
@@ -55,23 +55,22 @@ struct sr_snapshot_receiver_options {
 struct sr_snapshot_receiver_metrics {
     struct sr_gauge receiving;      /* 1 while one is being fetched */
     struct sr_gauge progress_bytes; /* how much of it is here */
-    struct sr_gauge size_bytes;     /* its size, about; 0: none */
+    struct sr_gauge size_bytes;     /* its approximate size; 0: none */
     struct sr_counter received_bytes;
-    struct sr_counter snapshots_received; /* whole and verified */
-    struct sr_counter failures;           /* attempts that ended before that */
+    struct sr_counter snapshots_received; /* complete and verified */
+    struct sr_counter failures;           /* failed attempts */
 };
 
 struct sr_snapshot_receiver *
 sr_snapshot_receiver_start(const struct sr_snapshot_receiver_options *options);
-/* End the receiver's thread. This blocks until the current chunk is done, or until a whole snapshot
- * has been read back. Later calls of sr_snapshot_receiver_request do nothing. NULL is fine, as
- * below.
- */
+/* Stops the receiver's thread. Blocks until the current chunk is done, or until an entire snapshot
+ * has been verified. Later calls of sr_snapshot_receiver_request do nothing. This and the next
+ * accept NULL. */
 void sr_snapshot_receiver_stop(struct sr_snapshot_receiver *receiver);
-void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver); /* halts it first */
+void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver); /* stops it first */
 
-/* The leader, @member, says that we need a snapshot. Call this again for as long as it says so. A
- * few seconds after the last call, the receiver begins no new attempt. Any thread, also a loop. */
+/* Call this each time the leader, @member, reports that this node needs a snapshot. A few seconds
+ * after the last call, the receiver starts no new attempt. Thread-safe, and does not block. */
 void sr_snapshot_receiver_request(struct sr_snapshot_receiver *receiver, uint64_t member);
 
 const struct sr_snapshot_receiver_metrics *

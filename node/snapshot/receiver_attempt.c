@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One attempt to fetch a snapshot. It opens what is staged, asks a member for the rest, stores it
- * chunk by chunk, and reads all of it back.
+ * One attempt to fetch a snapshot. It opens the staged data, requests the rest from a member,
+ * stores it chunk by chunk, and verifies all of it.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -21,7 +21,7 @@ struct attempt {
     uint64_t member;
     struct sr_snapshot_writer *writer;
     struct sr_bulk *bulk;
-    uint64_t index; /* of the log, up to which the snapshot goes; 0: not known yet */
+    uint64_t index; /* of the log, up to which the snapshot goes; 0: unknown yet */
     uint64_t bytes; /* how much of the snapshot is here */
     uint64_t total;
     uint64_t logged_ns;
@@ -47,7 +47,7 @@ static int open_writer(struct attempt *attempt, struct sr_err *err)
     return sr_snapshot_writer_open(&writer, &attempt->writer, err);
 }
 
-/* What is staged cannot be continued. */
+/* Discards staged data that cannot be resumed. */
 static int restart_staging(struct attempt *attempt, struct sr_err *err)
 {
     sr_snapshot_writer_close(attempt->writer);
@@ -63,7 +63,8 @@ static int stage(struct attempt *attempt, struct sr_err *err)
     if (status == SR_OK || status == SR_EXISTS || status == SR_NO_SPACE || status == SR_IO) {
         return status;
     }
-    sr_log(SR_LOG_WARN, "snapshot", "what was staged is thrown away", "reason=\"%s\"", err->text);
+    sr_log(SR_LOG_WARN, "snapshot", "discarding partially received snapshot", "reason=\"%s\"",
+           err->text);
     return restart_staging(attempt, err);
 }
 
@@ -72,8 +73,7 @@ static int connect_to(struct attempt *attempt, struct sr_err *err)
     const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
     struct sr_snapshot_source source;
     if (!options->find(options->arg, attempt->member, &source)) {
-        return sr_err_set(err, SR_NOT_FOUND, "member %016" PRIx64 " is not known here",
-                          attempt->member);
+        return sr_err_set(err, SR_NOT_FOUND, "member %016" PRIx64 " is unknown", attempt->member);
     }
     struct sr_bulk_options bulk = {
         .cluster_id = options->cluster_id,
@@ -115,13 +115,12 @@ static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kin
     }
     const Strongroom__Envelope *envelope = ret_frame->envelope;
     if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REJECTED) {
-        return sr_err_set(err, SR_REJECTED, "the member says: %.250s",
+        return sr_err_set(err, SR_REJECTED, "rejected by the sender: %.250s",
                           envelope->snapshot_rejected->reason);
     }
     return envelope->message_case == kind
                ? SR_OK
-               : sr_err_set(err, SR_INVALID,
-                            "a message of kind %d where one of kind %d is expected",
+               : sr_err_set(err, SR_INVALID, "unexpected message of kind %d; expected kind %d",
                             (int)envelope->message_case, (int)kind);
 }
 
@@ -133,7 +132,7 @@ static void report_progress(struct attempt *attempt)
     uint64_t now_ns = sr_clock_monotonic_ns();
     if (now_ns - attempt->logged_ns >= LOG_INTERVAL_NS) {
         attempt->logged_ns = now_ns;
-        sr_log(SR_LOG_INFO, "snapshot", "receiving",
+        sr_log(SR_LOG_INFO, "snapshot", "receiving snapshot",
                "member=%016" PRIx64 " received_bytes=%" PRIu64 " bytes=%" PRIu64, attempt->member,
                attempt->bytes, attempt->total);
     }
@@ -155,7 +154,8 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
     attempt->index = begin->index;
     attempt->total = begin->bytes;
     attempt->bytes = begin->resumed ? position.bytes : 0;
-    sr_log(SR_LOG_INFO, "snapshot", begin->resumed ? "receiving on" : "receiving",
+    sr_log(SR_LOG_INFO, "snapshot",
+           begin->resumed ? "resuming snapshot download" : "receiving snapshot",
            "member=%016" PRIx64 " index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64
            " bytes=%" PRIu64 " at=%" PRIu64,
            attempt->member, begin->index, begin->term, begin->revision, begin->bytes,
@@ -189,7 +189,7 @@ static int receive_chunk(struct attempt *attempt, bool *ret_last, struct sr_err 
     return status;
 }
 
-/* Whether the log has brought us further by now. Then the snapshot would be a step back. */
+/* Whether log replication has overtaken the snapshot. */
 static bool is_obsolete(const struct attempt *attempt)
 {
     return attempt->index != 0 &&
@@ -198,14 +198,14 @@ static bool is_obsolete(const struct attempt *attempt)
 
 static int abort_attempt(struct attempt *attempt, struct sr_err *err)
 {
-    sr_log(SR_LOG_INFO, "snapshot", "not needed any more", "index=%" PRIu64, attempt->index);
-    return sr_err_set(err, SR_CLOSED, "the image is not needed any more");
+    sr_log(SR_LOG_INFO, "snapshot", "snapshot no longer needed", "index=%" PRIu64, attempt->index);
+    return sr_err_set(err, SR_CLOSED, "the snapshot is no longer needed");
 }
 
 static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
 {
     struct sr_snapshot_receiver *receiver = attempt->receiver;
-    sr_log(SR_LOG_INFO, "snapshot", "verifying", "bytes=%" PRIu64, attempt->bytes);
+    sr_log(SR_LOG_INFO, "snapshot", "verifying snapshot", "bytes=%" PRIu64, attempt->bytes);
     sr_bulk_close(attempt->bulk); /* the sender need not wait for that */
     attempt->bulk = NULL;
     int status = sr_snapshot_writer_finish(attempt->writer, err);
@@ -223,8 +223,8 @@ static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
     return receiver->options.complete(receiver->options.arg, err);
 }
 
-/* Whether an earlier run has staged everything, but ended before it had read it back. If the
- * snapshot is not ahead of us any more, throw it away. */
+/* Checks whether an earlier run staged everything, but exited before verifying it. Discards that
+ * snapshot if it is no longer ahead of this node. */
 static int check_fully_staged(struct attempt *attempt, bool *ret_all, struct sr_err *err)
 {
     uint64_t index = 0;
@@ -267,7 +267,7 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
     return status == SR_OK ? finish_snapshot(attempt, err) : status;
 }
 
-/* Errors that stay if we go on from what is staged. */
+/* Errors that would recur if the staged data were resumed. */
 static bool is_staging_corrupt(int status)
 {
     return status == SR_CORRUPT || status == SR_FORMAT || status == SR_KEY;

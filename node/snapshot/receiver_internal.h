@@ -18,7 +18,7 @@ struct sr_snapshot_receiver {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     pthread_t thread;
-    uint64_t member; /* whom to ask; the mutex guards this and the next */
+    uint64_t member; /* the sender; the mutex guards this and the next */
     uint64_t requested_until_ms;
     atomic_bool stop;
     bool is_stopped;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One transfer: the request, a snapshot from a slot (sender_slots.h), and its chunks, no faster
- * than the rate allows.
+ * Serves one snapshot transfer: reads the request, gets a snapshot from a slot (sender_slots.h),
+ * and sends its chunks at the configured rate.
  */
 #include "node/snapshot/sender.h"
 
@@ -19,7 +19,7 @@
 #define KEEP_MS         60000
 #define POLL_MS         100
 #define LOG_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
-#define RETRIES_MAX     600 /* how often to try a reader that hits a limit, a slice apart */
+#define RETRIES_MAX     600 /* retries of a reader that hits a limit, POLL_MS apart */
 #define REASON_BYTES    256
 
 struct sr_snapshot_sender {
@@ -37,7 +37,7 @@ struct transfer {
     struct sr_sender_slot *slot;
     uint64_t member;
     uint64_t logged_ns;
-    bool is_disconnected; /* the connection: the receiver may come back for the rest */
+    bool is_disconnected; /* the receiver may reconnect to resume */
 };
 
 static int reject_transfer(struct transfer *transfer, int status, struct sr_err *err)
@@ -64,7 +64,7 @@ static int receive_request(struct transfer *transfer, struct sr_snapshot_positio
     const Strongroom__SnapshotRequest *request = frame.envelope->snapshot_request;
     if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REQUEST ||
         (request->position.len != 0 && request->position.len != SR_SNAPSHOT_POSITION_BYTES)) {
-        return sr_err_set(err, SR_INVALID, "not a request for an image");
+        return sr_err_set(err, SR_INVALID, "invalid snapshot request");
     }
     memset(ret_position, 0, sizeof(*ret_position));
     if (request->position.len != 0) {
@@ -74,7 +74,7 @@ static int receive_request(struct transfer *transfer, struct sr_snapshot_positio
     return SR_OK;
 }
 
-/* The snapshot that goes on at @position, or a new one. */
+/* Resumes the open snapshot at @position, or opens a new one. */
 static int open_snapshot(struct transfer *transfer, const struct sr_snapshot_position *position,
                          bool *ret_resumed, struct sr_err *err)
 {
@@ -114,7 +114,7 @@ static int send_begin(struct transfer *transfer, bool resumed, struct sr_err *er
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN;
     envelope.snapshot_begin = &begin;
-    sr_log(SR_LOG_INFO, "snapshot", resumed ? "sending on" : "sending",
+    sr_log(SR_LOG_INFO, "snapshot", resumed ? "resuming snapshot upload" : "sending snapshot",
            "member=%016" PRIx64 " index=%" PRIu64 " revision=%" PRId64 " bytes=%" PRIu64
            " at=%" PRIu64,
            transfer->member, info->index, info->revision, info->bytes, transfer->slot->bytes);
@@ -148,13 +148,13 @@ static int next_chunk(struct transfer *transfer, struct sr_snapshot_chunk *ret, 
     return status;
 }
 
-/* Count a chunk that was sent. SR_NETWORK: the member has come back on another connection. */
+/* Counts a chunk that was sent. SR_NETWORK: the member has reconnected. */
 static int account(struct transfer *transfer, size_t bytes, struct sr_err *err)
 {
     transfer->is_disconnected =
         sr_sender_slot_sent(&transfer->sender->slots, transfer->slot, bytes);
     return transfer->is_disconnected
-               ? sr_err_set(err, SR_NETWORK, "the member goes on on another connection")
+               ? sr_err_set(err, SR_NETWORK, "the member resumed on another connection")
                : SR_OK;
 }
 
@@ -187,7 +187,7 @@ static void log_progress(struct transfer *transfer)
     uint64_t now_ns = sr_clock_monotonic_ns();
     if (now_ns - transfer->logged_ns >= LOG_INTERVAL_NS) {
         transfer->logged_ns = now_ns;
-        sr_log(SR_LOG_INFO, "snapshot", "sending",
+        sr_log(SR_LOG_INFO, "snapshot", "sending snapshot",
                "member=%016" PRIx64 " sent_bytes=%" PRIu64 " bytes=%" PRIu64, transfer->member,
                transfer->slot->bytes, transfer->slot->info.bytes);
     }
@@ -199,7 +199,7 @@ static int send_all(struct transfer *transfer, struct sr_err *err)
     while (!chunk.last) {
         int status = next_chunk(transfer, &chunk, err);
         if (status == SR_NOT_FOUND) {
-            sr_err_set(err, status, "nothing of this image is left to send");
+            sr_err_set(err, status, "no more chunks in this snapshot");
         }
         if (status != SR_OK) {
             return status == SR_CLOSED ? status : reject_transfer(transfer, status, err);
@@ -225,13 +225,13 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
     }
     transfer->slot = sr_sender_slot_acquire(&transfer->sender->slots, transfer->member, &position);
     if (transfer->slot == NULL) {
-        sr_err_set(err, SR_LIMIT, "as many images are being sent as may be, try later");
+        sr_err_set(err, SR_LIMIT, "too many concurrent snapshot transfers; try again later");
         return reject_transfer(transfer, SR_LIMIT, err);
     }
     status = open_snapshot(transfer, &position, &resumed, err);
     if (status == SR_OK && transfer->slot->info.index <= after) {
         status = sr_err_set(err, SR_NOT_FOUND,
-                            "the state on disk is of index %" PRIu64 ", not yet beyond %" PRIu64,
+                            "the flushed state is at index %" PRIu64 ", not yet beyond %" PRIu64,
                             transfer->slot->info.index, after);
     }
     if (status != SR_OK) {
@@ -253,12 +253,13 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
     int status = run_transfer(&transfer, &err);
     if (status == SR_OK) {
         sr_count(&sender->metrics.snapshots_sent, 1);
-        sr_log(SR_LOG_INFO, "snapshot", "sent", "member=%016" PRIx64 " bytes=%" PRIu64, member,
-               transfer.slot->bytes);
+        sr_log(SR_LOG_INFO, "snapshot", "snapshot sent", "member=%016" PRIx64 " bytes=%" PRIu64,
+               member, transfer.slot->bytes);
     } else {
         sr_count(&sender->metrics.failures, 1);
-        sr_log(SR_LOG_WARN, "snapshot", "not sent", "member=%016" PRIx64 " kept=%d reason=\"%s\"",
-               member, transfer.is_disconnected, err.text);
+        sr_log(SR_LOG_WARN, "snapshot", "failed to send snapshot",
+               "member=%016" PRIx64 " kept=%d reason=\"%s\"", member, transfer.is_disconnected,
+               err.text);
     }
     if (transfer.slot != NULL) {
         sr_sender_slot_release(&sender->slots, transfer.slot,
@@ -268,7 +269,7 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
     sr_gauge_add(&sender->metrics.sending, -1);
 }
 
-/* ---- All of it ---- */
+/* ---- Lifecycle ---- */
 
 struct sr_snapshot_sender *
 sr_snapshot_sender_start(const struct sr_snapshot_sender_options *options)

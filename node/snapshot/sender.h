@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Sends snapshots of this node's state to members that are too far behind. Each transfer runs on
- * the thread of its bulk connection (node/peer/bulk.h). When a connection breaks, the snapshot
- * stays open for a minute, so that the member can go on where it was.
+ * Sends snapshots of this node's state to members that lag too far. Each transfer runs on the
+ * thread of its bulk connection (node/peer/bulk.h). When a connection is lost, the snapshot stays
+ * open for a minute, so that the member can resume.
  */
 #ifndef SR_NODE_SNAPSHOT_SENDER_H
 #define SR_NODE_SNAPSHOT_SENDER_H
@@ -25,17 +25,17 @@ struct sr_snapshot_sender_options {
 struct sr_snapshot_sender_metrics {
     struct sr_gauge sending; /* transfers under way */
     struct sr_counter sent_bytes;
-    struct sr_counter snapshots_sent; /* whole */
-    struct sr_counter failures;       /* transfers that ended before that */
+    struct sr_counter snapshots_sent; /* completely */
+    struct sr_counter failures;       /* failed transfers */
 };
 
-/* This starts a thread that closes snapshots for which nobody comes back. */
+/* Also starts a thread that closes abandoned snapshots. */
 struct sr_snapshot_sender *
 sr_snapshot_sender_start(const struct sr_snapshot_sender_options *options);
-/* Call it after all bulk connections have ended. NULL is fine. */
+/* Call it after all bulk connections have closed. Accepts NULL. */
 void sr_snapshot_sender_stop(struct sr_snapshot_sender *sender);
 
-/* Answer the request of @member, the other end of @bulk. Call it on the thread of @bulk. */
+/* Serves the request of @member, the peer of @bulk. Call it on the thread of @bulk. */
 void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk *bulk,
                               uint64_t member);
 

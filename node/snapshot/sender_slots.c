@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Slots are taken and returned under the mutex. A slot in use belongs to the thread that uses it. A
- * thread of their own closes those for which nobody comes back.
+ * Manages the slots of open snapshots. Slots are acquired and released under the mutex, and one in
+ * use belongs to the thread that uses it. A sweeper thread closes idle ones that expire.
  */
 #include "node/snapshot/sender_slots.h"
 
@@ -35,8 +35,8 @@ static struct sr_sender_slot *find_snapshot(struct sr_sender_slots *slots, uint6
     return NULL;
 }
 
-/* A free slot. If there is none, the idle one that expires first: a member that is here now goes
- * before one that may come back. */
+/* Returns a free slot, or else the idle one that expires first: a connected member takes priority
+ * over one that may reconnect. */
 static struct sr_sender_slot *find_free(struct sr_sender_slots *slots)
 {
     struct sr_sender_slot *found = NULL;
@@ -52,7 +52,7 @@ static struct sr_sender_slot *find_free(struct sr_sender_slots *slots)
     return found;
 }
 
-/* @member asks for another snapshot: close its idle ones. */
+/* Closes the idle snapshots of @member, which has requested a different one. */
 static void drop_idle_of(struct sr_sender_slots *slots, uint64_t member)
 {
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
@@ -64,8 +64,8 @@ static void drop_idle_of(struct sr_sender_slots *slots, uint64_t member)
     }
 }
 
-/* As find_snapshot, but the slot is idle. If an older connection still uses it, tell that one to
- * stop, and wait for it. */
+/* Like find_snapshot, but returns an idle slot. If an older connection still uses it, signals that
+ * one to stop, and waits for it. */
 static struct sr_sender_slot *reclaim(struct sr_sender_slots *slots, uint64_t member,
                                       const struct sr_snapshot_position *position)
 {
@@ -116,7 +116,7 @@ void sr_sender_slot_release(struct sr_sender_slots *slots, struct sr_sender_slot
     sr_snapshot_reader_close(expired);
 }
 
-/* Others look at the reader, too, to see which slots are free. */
+/* Takes the mutex, because other threads check the reader to find free slots. */
 void sr_sender_slot_set(struct sr_sender_slots *slots, struct sr_sender_slot *slot,
                         struct sr_snapshot_reader *reader)
 {
@@ -147,8 +147,8 @@ static void sweep(struct sr_sender_slots *slots)
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         struct sr_sender_slot *slot = &slots->slots[i];
         if (slot->reader != NULL && !slot->is_used && now_ms() >= slot->expires_ms) {
-            sr_log(SR_LOG_INFO, "snapshot", "given up", "member=%016" PRIx64 " index=%" PRIu64,
-                   slot->member, slot->info.index);
+            sr_log(SR_LOG_INFO, "snapshot", "idle snapshot expired",
+                   "member=%016" PRIx64 " index=%" PRIu64, slot->member, slot->info.index);
             sr_snapshot_reader_close(slot->reader);
             *slot = (struct sr_sender_slot){0};
         }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The snapshots that are being sent. The life of one, from the request on:
+ * Tracks the snapshots that are being sent. The states of each:
  *
  *   (none) ──open──► IN USE ──it failed──► closed
- *                     ▲   │ connection broken, or the last chunk sent
- *     asked for again │   ▼
+ *                     ▲   │ connection lost, or the last chunk sent
+ *     requested again │   ▼
  *                     IDLE ──a minute──► closed
  *
- * It stays open for a minute even after the last chunk. What was sent may not have arrived, and
- * what has arrived may not be durable there.
+ * A snapshot stays open for a minute even after the last chunk, because sent data may not have
+ * arrived, or may not be durable at the receiver.
  *
- * Any thread, with a slot of its own.
+ * Thread-safe, with one thread per slot.
  */
 #ifndef SR_NODE_SNAPSHOT_SENDER_SLOTS_H
 #define SR_NODE_SNAPSHOT_SENDER_SLOTS_H
@@ -25,7 +25,7 @@ struct sr_sender_slot {
     struct sr_snapshot_info info;
     uint64_t member;
     bool is_used;
-    bool is_claimed;     /* the member has come back before we saw its connection break */
+    bool is_claimed;     /* the member reconnected before its old connection closed */
     uint64_t expires_ms; /* when idle */
     uint64_t bytes;      /* how much of the snapshot was sent */
 };
@@ -49,13 +49,13 @@ void sr_sender_slots_stop(struct sr_sender_slots *slots); /* none may be in use 
  * in use. */
 struct sr_sender_slot *sr_sender_slot_acquire(struct sr_sender_slots *slots, uint64_t member,
                                               const struct sr_snapshot_position *position);
-/* @keep: the member may come back for the rest. */
+/* @keep: the member may reconnect to resume. */
 void sr_sender_slot_release(struct sr_sender_slots *slots, struct sr_sender_slot *slot, bool keep);
 /* Put @reader into the slot, and close the one that was there. NULL: none. */
 void sr_sender_slot_set(struct sr_sender_slots *slots, struct sr_sender_slot *slot,
                         struct sr_snapshot_reader *reader);
-/* Count @bytes that were sent. Returns whether the member has come back on another connection, so
- * that this one must stop. */
+/* Counts @bytes that were sent. Returns whether the member has reconnected, so that this connection
+ * must stop. */
 bool sr_sender_slot_sent(struct sr_sender_slots *slots, struct sr_sender_slot *slot, size_t bytes);
 
 #endif

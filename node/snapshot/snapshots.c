@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What sender and receiver need of the node, as callbacks, and their start and stop. The receiver
- * exists only once there is consensus, since consensus knows where the other members are.
+ * Starts and stops the snapshot sender and receiver, and implements their callbacks. The receiver
+ * is created only once consensus runs, since that provides the members' addresses.
  */
 #include "node/snapshot/snapshots.h"
 
@@ -16,7 +16,7 @@ struct sr_snapshots {
     _Atomic(struct sr_snapshot_receiver *) receiver; /* NULL: there is no consensus yet */
 };
 
-/* ---- What sender and receiver need of the node ---- */
+/* ---- Callbacks ---- */
 
 static void on_progress(void *arg, uint64_t member, uint64_t bytes, uint64_t total)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Snapshots of the state, sent and fetched. The sender (sender.h) serves members that are far
- * behind. The receiver (receiver.h) fetches a snapshot when this node is far behind. This file
- * connects both to the rest of the node.
+ * Connects Raft snapshot transfer to the rest of the node. The sender (sender.h) serves members
+ * that lag too far, and the receiver (receiver.h) fetches a snapshot when this node does.
  */
 #ifndef SR_NODE_SNAPSHOT_SNAPSHOTS_H
 #define SR_NODE_SNAPSHOT_SNAPSHOTS_H
@@ -29,14 +28,14 @@ struct sr_snapshots_options {
 struct sr_snapshots *sr_snapshots_start(const struct sr_snapshots_options *options);
 /* Call it once consensus runs. Until then nothing is fetched. */
 void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consensus *consensus);
-/* Fetch no more. Call it before consensus stops. NULL is fine, as below. */
+/* Stops fetching. Call it before consensus stops. This and the next accept NULL. */
 void sr_snapshots_stop_fetching(struct sr_snapshots *snapshots);
 /* Call it after consensus has stopped, and before the store is closed. */
 void sr_snapshots_free(struct sr_snapshots *snapshots);
 
-/* Serve @member, which asks for a snapshot. Call it on the thread of @bulk. */
+/* Serves a snapshot request from @member. Call it on the thread of @bulk. */
 void sr_snapshots_serve(struct sr_snapshots *snapshots, struct sr_bulk *bulk, uint64_t member);
-/* The leader, @member, says that we need a snapshot. Call it on the consensus loop, from
+/* The leader, @member, reports that this node needs a snapshot. Call it on the consensus loop, from
  * on_snapshot_needed. */
 void sr_snapshots_request(struct sr_snapshots *snapshots, uint64_t member);
 
@@ -45,7 +44,7 @@ sr_snapshots_sender_metrics(const struct sr_snapshots *snapshots);
 const struct sr_snapshot_receiver_metrics *
 sr_snapshots_receiver_metrics(const struct sr_snapshots *snapshots);
 
-/* Take the rate of @config. Any thread. */
+/* Applies the rate of @config. Thread-safe. */
 void sr_snapshots_configure(struct sr_snapshots *snapshots, const struct sr_config *config);
 
 #endif

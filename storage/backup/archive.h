@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An archive: one backup as an encrypted file that may leave the cluster. A full archive holds the
- * state at one revision (storage/snapshot/snapshot.h). An incremental one holds what changed
- * between two revisions (storage/snapshot/incremental.h).
+ * Writes and reads archives. An archive is one backup as an encrypted file that may leave the
+ * cluster. A full archive holds the state at one revision (storage/snapshot/snapshot.h). An
+ * incremental one holds the changes between two revisions (storage/snapshot/incremental.h).
  *
- *   store ──reader──► chunks ──zstd──► pieces of 1 MiB ──AES-256-GCM──► sink
- *   source ──► pieces ──► chunks ──► storage/backup/restore/staging.h, or only a check
+ *   store ──reader──► chunks ──zstd──► blocks of 1 MiB ──AES-256-GCM──► sink
+ *   source ──► blocks ──► chunks ──► storage/backup/restore/staging.h, or only a check
  *
- * Each archive has a key of its own. Only its header is in the clear: what one needs to know to
- * choose an archive. docs/formats/archive.md describes the bytes.
+ * Each archive has its own key. Only its header is unencrypted, with the fields needed to choose an
+ * archive. docs/formats/archive.md describes the format.
  *
- * Each piece is bound to its archive, its position, and whether it is the last one. So a reader
- * detects a piece that was changed, cut, joined, moved or taken from another archive before it
- * uses any of it. The stream inside ends with its own counts and content hash.
+ * Each block is bound to its archive, its position, and whether it is the last one. A reader
+ * therefore detects a block that was modified, truncated, appended, moved, or taken from another
+ * archive before using any of it. The inner stream ends with its own counts and content hash.
  *
- * All calls block. Use an object on one thread at a time. It takes some 16 MiB of memory, however
- * large the archive is.
+ * All calls block. Use an object on one thread at a time. It takes about 16 MiB of memory,
+ * regardless of the archive's size.
  */
 #ifndef SR_STORAGE_BACKUP_ARCHIVE_H
 #define SR_STORAGE_BACKUP_ARCHIVE_H
@@ -31,9 +31,9 @@
 
 #define SR_ARCHIVE_BLOCK_BYTES ((size_t)1024 * 1024) /* of compressed stream */
 
-/* ---- Where the bytes go, and where they come from ---- */
+/* ---- Sinks and sources ---- */
 
-/* Receives the next @size bytes. Any result but SR_OK ends the writing and becomes its result. */
+/* Receives the next @size bytes. An error aborts the write and is returned from it. */
 struct sr_archive_sink {
     int (*put)(void *arg, const void *data, size_t size, struct sr_err *err);
     void *arg;
@@ -47,7 +47,7 @@ struct sr_archive_source {
 
 /* ---- Headers and totals ---- */
 
-/* The part in the clear. Every piece authenticates it. */
+/* The unencrypted header. Every block authenticates it. */
 struct sr_archive_header {
     enum sr_archive_kind kind;
     uint64_t cluster_id;
@@ -59,7 +59,7 @@ struct sr_archive_header {
     uint32_t compatible; /* features that a reader may ignore */
 };
 
-/* Totals, known when the whole archive was written or read. */
+/* Totals, known once the entire archive has been written or read. */
 struct sr_archive_info {
     struct sr_archive_header header;
     uint8_t content[SR_SNAPSHOT_HASH_BYTES]; /* hash of the chunks; equal for equal content */
@@ -75,7 +75,7 @@ struct sr_archive_info {
     uint64_t requests;
     uint64_t plain_bytes;    /* of the chunks */
     uint64_t bytes;          /* of the archive */
-    uint64_t newest_time_ms; /* incremental: the time of the last mark */
+    uint64_t newest_time_ms; /* incremental: the time of the last marker */
 };
 
 /* ---- Writing ---- */
@@ -83,8 +83,8 @@ struct sr_archive_info {
 struct sr_archive_options {
     const struct sr_archive_keys *keys;
     int level; /* of zstd; 0: 3 */
-    /* Incremental only. Both fields of the marks ascend; those up to since are skipped. The end of
-     * the archive gets the time of the first mark at or after it, or @time_ms if that is
+    /* Incremental only. Both fields of the markers ascend; those up to since are skipped. The end
+     * of the archive gets the time of the first marker at or after it, or @time_ms if that is
      * earlier. */
     const struct sr_time_marker *markers;
     size_t marker_count;
@@ -93,11 +93,11 @@ struct sr_archive_options {
     uint64_t cluster_id;  /* the id in the header; 0: that of the store */
 };
 
-/* Write a full backup of @store, as its last flush left it. Compaction waits meanwhile, within the
- * limits of storage/snapshot/snapshot.h. What was written is worthless unless this returns SR_OK.
- * SR_NOT_FOUND: nothing is flushed yet. SR_REJECTED: compaction could not wait any longer, or the
- * disk runs short; start again. SR_LIMIT: too many snapshots are being read; try later. Any other
- * status comes from the sink, the keys or the store. */
+/* Writes a full backup of @store as of its last flush. Compaction waits meanwhile, within the
+ * limits of storage/snapshot/snapshot.h. The output is invalid unless this returns SR_OK.
+ * SR_NOT_FOUND: nothing is flushed yet. SR_REJECTED: compaction could not wait any longer, or disk
+ * space is low; start again. SR_LIMIT: too many snapshots are being read; retry later. Any other
+ * status comes from the sink, the keys, or the store. */
 int sr_archive_write_full(struct sr_store *store, const struct sr_archive_options *options,
                           const struct sr_archive_sink *sink, struct sr_archive_info *ret,
                           struct sr_err *err);
@@ -123,23 +123,22 @@ int sr_archive_reader_open(const struct sr_archive_source *source,
                            const struct sr_archive_keys *keys, struct sr_archive_reader **ret,
                            struct sr_err *err);
 const struct sr_archive_header *sr_archive_reader_header(const struct sr_archive_reader *reader);
-/* Read the next chunk. Its data is valid until the next call. When ret->last is set, the whole
- * archive has been read and is undamaged.
- * SR_NOT_FOUND: the last chunk has been read. SR_CORRUPT: the archive was changed, cut or joined,
- * or something follows its end; the text names the piece. */
+/* Reads the next chunk, whose data is valid until the next call. When ret->last is set, the entire
+ * archive has been read and is intact. SR_NOT_FOUND: the last chunk has been read. SR_CORRUPT: the
+ * archive was modified, truncated, or has trailing data; the message names the block. */
 int sr_archive_reader_next(struct sr_archive_reader *reader, struct sr_snapshot_chunk *ret,
                            struct sr_err *err);
 /* Call this after the last chunk. */
 void sr_archive_reader_info(const struct sr_archive_reader *reader, struct sr_archive_info *ret);
-void sr_archive_reader_close(struct sr_archive_reader *reader); /* wipes; NULL is fine */
+void sr_archive_reader_close(struct sr_archive_reader *reader); /* wipes; accepts NULL */
 
-/* Read the whole archive and check the order, the bounds and the counts of all records. Nothing is
- * stored. Fails as the reader does. */
+/* Reads the entire archive and checks the order, bounds, and counts of all records. Nothing is
+ * stored. Fails like the reader. */
 int sr_archive_verify(const struct sr_archive_source *source, const struct sr_archive_keys *keys,
                       struct sr_archive_info *ret, struct sr_err *err);
 
-/* Read only the fixed part of a header, without a key. It shows what a file claims to be, and
- * nothing proves it. @size may be more than the header. SR_CORRUPT, SR_FORMAT. */
+/* Parses the fixed part of a header without a key, so the result is unauthenticated. @size may be
+ * more than the header. SR_CORRUPT, SR_FORMAT. */
 int sr_archive_peek(const void *data, size_t size, struct sr_archive_header *ret,
                     struct sr_err *err);
 

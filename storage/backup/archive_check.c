@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The rules for the chunks of an archive. The header must match that of the archive, records must
- * be in order and within its bounds, and at the end nothing may be missing.
+ * Validates the chunks of an archive. The stream header must match the archive's, records must be
+ * in order and within its bounds, and nothing may be missing at the end.
  */
 #include "storage/backup/archive_check.h"
 
@@ -23,7 +23,7 @@ void sr_archive_check_begin(struct sr_archive_check *check, const struct sr_arch
 
 static int header_mismatch(struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "its header and that of the archive differ");
+    return sr_err_set(err, SR_CORRUPT, "the stream header does not match the archive header");
 }
 
 static int check_full_header(struct sr_archive_check *check, struct sr_bytes data,
@@ -44,7 +44,8 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
     for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         if (sr_system_record_types[id].is_cluster_local &&
             header.system_records[id].packed.size > 0) {
-            return sr_err_set(err, SR_CORRUPT, "it carries what may not leave the cluster");
+            return sr_err_set(err, SR_CORRUPT,
+                              "it contains system records that must not leave the cluster");
         }
     }
     check->request_count = header.request_count;
@@ -87,10 +88,10 @@ static int check_incremental_header(struct sr_archive_check *check, struct sr_by
 
 static int out_of_order(const char *what, int64_t revision, struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "%s %lld has no place there", what, (long long)revision);
+    return sr_err_set(err, SR_CORRUPT, "%s %lld is out of order", what, (long long)revision);
 }
 
-/* An incremental backup has every revision. A snapshot leaves out what was compacted. */
+/* An incremental backup has every revision. A full one omits those that were compacted. */
 static int check_version(struct sr_archive_check *check, const struct sr_version *version,
                          struct sr_err *err)
 {
@@ -128,7 +129,7 @@ static int check_versions(struct sr_archive_check *check, struct sr_reader *read
 
     if (sr_reader_left(reader) == 0 || (full && check->position.requests < check->request_count) ||
         (!full && check->position.requests > 0)) {
-        return sr_err_set(err, SR_CORRUPT, "versions have no place there");
+        return sr_err_set(err, SR_CORRUPT, "unexpected chunk of versions");
     }
     while (status == SR_OK && sr_reader_left(reader) > 0) {
         status = sr_snapshot_version_read(reader, &version, err);
@@ -144,7 +145,7 @@ static int check_request(struct sr_archive_check *check, const struct sr_dedup_e
 {
     struct sr_snapshot_position *position = &check->position;
     bool full = check->info.header.kind == SR_ARCHIVE_FULL;
-    /* A larger number would leave no room for the requests that follow. */
+    /* A larger number would overflow for the requests that follow. */
     bool is_valid = item->revision <= check->info.header.revision && item->number < INT64_MAX;
 
     if (full) {
@@ -155,7 +156,7 @@ static int check_request(struct sr_archive_check *check, const struct sr_dedup_e
                    item->revision >= check->request_revision;
     }
     if (!is_valid) {
-        return out_of_order("remembered request", (int64_t)item->number, err);
+        return out_of_order("deduplication entry", (int64_t)item->number, err);
     }
     check->request_revision = item->revision;
     position->request = item->number + 1;
@@ -170,7 +171,7 @@ static int check_requests(struct sr_archive_check *check, struct sr_reader *read
     int status = SR_OK;
 
     if (sr_reader_left(reader) == 0) {
-        return sr_err_set(err, SR_CORRUPT, "no request in a chunk of them");
+        return sr_err_set(err, SR_CORRUPT, "empty chunk of deduplication entries");
     }
     while (status == SR_OK && sr_reader_left(reader) > 0) {
         status = sr_snapshot_request_read(reader, &item, err);
@@ -183,7 +184,7 @@ static int check_requests(struct sr_archive_check *check, struct sr_reader *read
     return status;
 }
 
-/* They come before everything else. */
+/* Leases come before all other records. */
 static int check_leases(struct sr_archive_check *check, struct sr_reader *reader,
                         struct sr_err *err)
 {
@@ -194,7 +195,7 @@ static int check_leases(struct sr_archive_check *check, struct sr_reader *reader
         (full && check->info.chunks > sr_snapshot_lease_chunks(check->lease_count)) ||
         check->position.versions + check->position.requests > 0 ||
         check->marker.revision != (full ? 0 : check->info.header.since)) {
-        return sr_err_set(err, SR_CORRUPT, "leases have no place there");
+        return sr_err_set(err, SR_CORRUPT, "unexpected chunk of leases");
     }
     for (; status == SR_OK && sr_reader_left(reader) > 0; check->leases++) {
         struct sr_lease lease;
@@ -212,7 +213,7 @@ static int check_audit(struct sr_archive_check *check, struct sr_reader *reader,
         status = check->position.versions == 0 && sr_audit_block_read(reader, &block)
                      ? sr_audit_link_advance(&check->audit, &block, err)
                      : sr_audit_corrupt(err, check->audit.number + 1,
-                                        "a block is cut, or has no place there");
+                                        "a block is truncated or out of order");
     } while (status == SR_OK && sr_reader_left(reader) > 0);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
 }
@@ -225,12 +226,12 @@ static int check_marker(struct sr_archive_check *check, struct sr_bytes data, st
     if (status != SR_OK) {
         return status;
     }
-    /* All versions that the previous mark announced must be there. */
+    /* All versions that the previous marker announced must be present. */
     if (marker.revision <= check->marker.revision || marker.time_ms < check->marker.time_ms ||
         marker.revision > check->info.header.revision ||
         (check->position.versions > 0 && check->position.revision != check->marker.revision) ||
         (check->position.versions == 0 && check->marker.revision != check->info.header.since)) {
-        return out_of_order("mark", marker.revision, err);
+        return out_of_order("time marker", marker.revision, err);
     }
     check->marker = marker;
     check->info.newest_time_ms = marker.time_ms;
@@ -247,7 +248,7 @@ static int check_trailer(struct sr_archive_check *check, struct sr_bytes data, s
         return status;
     }
     if (full && position->requests != check->request_count) {
-        return sr_err_set(err, SR_CORRUPT, "remembered requests are missing");
+        return sr_err_set(err, SR_CORRUPT, "deduplication entries are missing");
     }
     if (full && check->leases != check->lease_count) {
         return sr_err_set(err, SR_CORRUPT, "leases are missing");
@@ -272,11 +273,11 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     int kind = sr_read_u8(&reader);
 
     if (check->ended) {
-        return sr_err_set(err, SR_CORRUPT, "there is one after the last");
+        return sr_err_set(err, SR_CORRUPT, "unexpected chunk after the trailer");
     }
     if ((kind == (full ? (int)SR_SNAPSHOT_HEADER : (int)SR_INCREMENTAL_HEADER)) !=
         (check->info.chunks == 0)) {
-        return sr_err_set(err, SR_CORRUPT, "a header has no place here, or is missing");
+        return sr_err_set(err, SR_CORRUPT, "unexpected or missing header");
     }
     if (kind == SR_SNAPSHOT_HEADER) {
         return check_full_header(check, data, err);
@@ -302,7 +303,7 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     if (kind == SR_SNAPSHOT_TRAILER) {
         return check_trailer(check, data, err);
     }
-    return sr_err_set(err, SR_FORMAT, "a chunk of unknown kind %d", kind);
+    return sr_err_set(err, SR_FORMAT, "unknown chunk kind %d", kind);
 }
 
 int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)

@@ -2,7 +2,7 @@
  *
  * Checks the stream inside an archive, chunk by chunk. Three callers use the same rules: the
  * writer before it encrypts, the reader before it returns a chunk, and the staged state before it
- * stores one. Inside storage/ only.
+ * stores one. Private to storage/.
  */
 #ifndef SR_STORAGE_BACKUP_ARCHIVE_CHECK_H
 #define SR_STORAGE_BACKUP_ARCHIVE_CHECK_H
@@ -19,12 +19,12 @@ struct sr_archive_check {
     uint64_t leases;          /* so far */
     bool has_leases;          /* incremental */
     int64_t request_revision; /* incremental: the revision of the last request */
-    struct sr_time_marker marker; /* incremental: the last mark */
+    struct sr_time_marker marker; /* incremental: the last time marker */
     struct sr_audit_link audit;   /* so far */
     bool ended;
 };
 
-/* Begin to check an archive with @header. */
+/* Starts checking an archive with @header. */
 void sr_archive_check_begin(struct sr_archive_check *check, const struct sr_archive_header *header);
 /* Check that @data is a valid next chunk, and add it to the running hash check->info.content.
  * SR_CORRUPT, with what is wrong; SR_FORMAT. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A sink between the archive writer and the target. It hashes the bytes on their way, so that no
- * archive has to be read a second time for its digests.
+ * A sink between the archive writer and the target that hashes the bytes as they pass, so that no
+ * archive has to be read again for its digests.
  */
 #include "storage/backup/archive_digest.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Computes the digests that a manifest has of an archive's bytes: SHA-256 of the whole, and of
- * each group of 8 MiB. With the latter an interrupted download can continue.
+ * Computes the digests of an archive for its manifest: SHA-256 of the entire file, and of each
+ * group of 8 MiB. The latter allow an interrupted download to resume.
  */
 #ifndef SR_STORAGE_BACKUP_ARCHIVE_DIGEST_H
 #define SR_STORAGE_BACKUP_ARCHIVE_DIGEST_H
@@ -15,7 +15,7 @@ struct sr_archive_digest;
 
 /* @next: the sink that gets the bytes afterwards; NULL: none. Borrowed. */
 struct sr_archive_digest *sr_archive_digest_new(const struct sr_archive_sink *next);
-void sr_archive_digest_free(struct sr_archive_digest *digest); /* NULL is fine */
+void sr_archive_digest_free(struct sr_archive_digest *digest); /* accepts NULL */
 /* The sink to write to. It counts and hashes the bytes, and passes them on. Valid until free. */
 const struct sr_archive_sink *sr_archive_digest_sink(struct sr_archive_digest *digest);
 

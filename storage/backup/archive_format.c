@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs and unpacks the header of an archive, and encrypts and decrypts its pieces. The hash of
- * the whole header goes into every piece, so a changed header makes all of them fail.
+ * Packs and unpacks the header of an archive, and encrypts and decrypts its blocks. Every block
+ * authenticates the hash of the entire header, so a modified header makes all of them fail.
  */
 #include "storage/backup/archive_format.h"
 
@@ -63,13 +63,13 @@ int sr_archive_header_unpack(const uint8_t *data, struct sr_archive_header *ret,
     header.compatible = sr_read_u32(&reader);
     incompatible = sr_read_u32(&reader);
     if (!sr_bytes_equal(magic, (struct sr_bytes){(const uint8_t *)MAGIC, MAGIC_BYTES})) {
-        return sr_err_set(err, SR_CORRUPT, "no header of an archive");
+        return sr_err_set(err, SR_CORRUPT, "not an archive header");
     }
     if (format < SR_ARCHIVE_FORMAT) {
         return sr_err_set(err, SR_FORMAT, "the backup was " SR_OLD_FORMAT_HINT);
     }
     if (format != SR_ARCHIVE_FORMAT || incompatible != 0) {
-        return sr_err_set(err, SR_FORMAT, "an archive of format %u, features 0x%x",
+        return sr_err_set(err, SR_FORMAT, "unsupported archive format %u, features 0x%x",
                           (unsigned)format, (unsigned)incompatible);
     }
     header.kind = (enum sr_archive_kind)sr_read_u32(&reader);
@@ -82,7 +82,7 @@ int sr_archive_header_unpack(const uint8_t *data, struct sr_archive_header *ret,
     (void)sr_read_bytes(&reader, SR_SALT_BYTES);
     *ret_wrapped_size = sr_read_u32(&reader);
     if (!is_valid(&header) || *ret_wrapped_size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "impossible header");
+        return sr_err_set(err, SR_CORRUPT, "malformed header");
     }
     *ret = header;
     return SR_OK;
@@ -94,12 +94,12 @@ int sr_archive_peek(const void *data, size_t size, struct sr_archive_header *ret
     uint32_t wrapped_size;
 
     if (size < SR_ARCHIVE_HEADER_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "it is cut: %zu bytes", size);
+        return sr_err_set(err, SR_CORRUPT, "it is truncated: %zu bytes", size);
     }
     return sr_archive_header_unpack(data, ret, &wrapped_size, err);
 }
 
-/* ---- Pieces ---- */
+/* ---- Blocks ---- */
 
 int sr_archive_cipher_init(struct sr_archive_cipher *cipher,
                            const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes header,

@@ -2,10 +2,10 @@
  *
  * Reads an archive back into chunks.
  *
- *   source ──get──► piece ──decrypt──► zstd ──pull──► size, chunk ──check──► caller
+ *   source ──get──► block ──decrypt──► zstd ──pull──► size, chunk ──check──► caller
  *
- * The reader looks one chunk ahead. So it returns the last chunk only when everything after it is
- * right: the content hash, and the end of the zstd frame, of the piece and of the source.
+ * The reader reads one chunk ahead, so it returns the last chunk only after verifying everything
+ * that follows: the content hash, and the end of the zstd frame, the block, and the source.
  */
 #include <string.h>
 #include <zstd.h>
@@ -25,7 +25,7 @@ struct sr_archive_reader {
     ZSTD_DCtx *zstd;
     uint8_t *block;
     size_t block_used; /* at most this much of it was used, and has to be wiped */
-    ZSTD_inBuffer in;  /* what is left of the piece */
+    ZSTD_inBuffer in;  /* the rest of the block */
     bool last_block;
     bool frame_ended;
     uint32_t next_size; /* size of the next chunk; 0: there is none */
@@ -57,7 +57,7 @@ static int get(struct sr_archive_reader *reader, uint8_t *out, size_t size, size
 
 static int truncated(struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "it is cut");
+    return sr_err_set(err, SR_CORRUPT, "it is truncated");
 }
 
 static int get_all(struct sr_archive_reader *reader, uint8_t *out, size_t size, struct sr_err *err)
@@ -107,7 +107,7 @@ static int open_zstd(struct sr_archive_reader *reader, struct sr_err *err)
     reader->zstd = ZSTD_createDCtx();
     if (reader->zstd == NULL || ZSTD_isError(ZSTD_DCtx_setParameter(
                                     reader->zstd, ZSTD_d_windowLogMax, SR_ARCHIVE_WINDOW_LOG))) {
-        return sr_err_set(err, SR_INTERNAL, "zstd cannot be set up");
+        return sr_err_set(err, SR_INTERNAL, "failed to initialize zstd");
     }
     reader->block = sr_alloc(BLOCK_CAPACITY);
     reader->chunk = sr_alloc(SR_SNAPSHOT_CHUNK_BYTES_MAX);
@@ -169,14 +169,14 @@ void sr_archive_reader_info(const struct sr_archive_reader *reader, struct sr_ar
     ret->bytes = reader->bytes;
 }
 
-/* ---- Pieces ---- */
+/* ---- Blocks ---- */
 
 static void update_high_water(size_t *used, size_t size)
 {
     *used = size > *used ? size : *used;
 }
 
-/* All pieces but the last are full. */
+/* All blocks but the last are full. */
 static int read_block(struct sr_archive_reader *reader, struct sr_err *err)
 {
     uint8_t *bytes = reader->block + SR_ARCHIVE_PREFIX_BYTES;
@@ -210,7 +210,7 @@ static int check_frame(const ZSTD_inBuffer *in, struct sr_err *err)
     static const uint8_t magic[] = {0x28, 0xb5, 0x2f, 0xfd}; /* RFC 8878, 3.1.1 */
 
     if (in->size < sizeof(magic) || memcmp(in->src, magic, sizeof(magic)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "it does not begin a frame of zstd");
+        return sr_err_set(err, SR_CORRUPT, "it does not start with a zstd frame");
     }
     return SR_OK;
 }
@@ -227,7 +227,7 @@ static int next_block(struct sr_archive_reader *reader, struct sr_err *err)
     if (status == SR_OK && number == 0) {
         status = check_frame(&reader->in, err);
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "piece %llu", (unsigned long long)number);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "block %llu", (unsigned long long)number);
 }
 
 /* ---- The stream ---- */
@@ -286,12 +286,13 @@ static int pull_size(struct sr_archive_reader *reader, struct sr_err *err)
     }
     reader->next_size = sr_get_u32(bytes);
     if (reader->next_size > SR_SNAPSHOT_CHUNK_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "a chunk of %u bytes", (unsigned)reader->next_size);
+        return sr_err_set(err, SR_CORRUPT, "oversized chunk of %u bytes",
+                          (unsigned)reader->next_size);
     }
     return SR_OK;
 }
 
-/* Check that nothing follows the end: in the frame, in the piece, or in the source. */
+/* Checks that there is no trailing data in the frame, the block, or the source. */
 static int check_no_trailing_data(struct sr_archive_reader *reader, struct sr_err *err)
 {
     uint8_t more;
@@ -304,7 +305,7 @@ static int check_no_trailing_data(struct sr_archive_reader *reader, struct sr_er
         got = 1;
     }
     if (status == SR_OK && got > 0) {
-        return sr_err_set(err, SR_CORRUPT, "there is something behind its end");
+        return sr_err_set(err, SR_CORRUPT, "trailing data after its end");
     }
     return status;
 }
@@ -315,7 +316,7 @@ static int read_end(struct sr_archive_reader *reader, struct sr_err *err)
     int status = pull(reader, content, sizeof(content), err);
 
     if (status == SR_OK && memcmp(content, reader->check.info.content, sizeof(content)) != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "its content hash is another");
+        status = sr_err_set(err, SR_CORRUPT, "content hash mismatch");
     }
     if (status == SR_OK && !reader->check.ended) {
         status = sr_err_set(err, SR_CORRUPT, "its trailer is missing");
@@ -365,7 +366,7 @@ int sr_archive_reader_next(struct sr_archive_reader *reader, struct sr_snapshot_
     int status;
 
     if (reader->failed) {
-        return sr_err_set(err, SR_CLOSED, "read an archive: it has failed before");
+        return sr_err_set(err, SR_CLOSED, "read an archive: an earlier read failed");
     }
     if (reader->check.info.chunks > 0 && reader->next_size == 0) {
         return SR_NOT_FOUND;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes an archive: it reads the store in chunks, compresses them, and encrypts the result in
- * pieces. Each chunk is checked first, with the rules of the reader. So no archive is stored that
- * a restore would refuse.
+ * Writes an archive: reads the store in chunks, compresses them, and encrypts the result in blocks.
+ * Each chunk is first validated with the reader's rules, so no archive is stored that a restore
+ * would reject.
  */
 #include <string.h>
 #include <time.h>
@@ -34,7 +34,7 @@ struct writer {
 
 #define BLOCK_CAPACITY (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_BLOCK_BYTES + SR_AEAD_TAG_BYTES)
 
-/* ---- Begin and end ---- */
+/* ---- Setup and teardown ---- */
 
 static int put_bytes(struct writer *writer, const void *data, size_t size, struct sr_err *err)
 {
@@ -55,7 +55,7 @@ static int make_header(const struct sr_archive_header *header, const struct sr_a
     status =
         keys->wrap(keys->arg, archive_key, (struct sr_bytes){out->data, out->size}, &wrapped, err);
     if (status == SR_OK && wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
-        status = sr_err_set(err, SR_LIMIT, "wrapped keys of %zu bytes", wrapped.size);
+        status = sr_err_set(err, SR_LIMIT, "wrapped keys are too large: %zu bytes", wrapped.size);
     }
     sr_buf_append_u32(out, (uint32_t)wrapped.size);
     sr_buf_append(out, wrapped.data, wrapped.size);
@@ -96,7 +96,7 @@ static int writer_init(struct writer *writer, const struct sr_archive_options *o
         ZSTD_isError(ZSTD_CCtx_setParameter(writer->zstd, ZSTD_c_compressionLevel, level)) ||
         ZSTD_isError(
             ZSTD_CCtx_setParameter(writer->zstd, ZSTD_c_windowLog, SR_ARCHIVE_WINDOW_LOG))) {
-        return sr_err_set(err, SR_INTERNAL, "zstd does not take level %d", level);
+        return sr_err_set(err, SR_INTERNAL, "zstd does not support level %d", level);
     }
     writer->block = sr_alloc(BLOCK_CAPACITY);
     return SR_OK;
@@ -112,7 +112,7 @@ static void writer_close(struct writer *writer)
     sr_archive_cipher_close(&writer->cipher);
 }
 
-/* ---- Pieces ---- */
+/* ---- Blocks ---- */
 
 static int put_block(struct writer *writer, bool last, struct sr_err *err)
 {
@@ -127,8 +127,8 @@ static int put_block(struct writer *writer, bool last, struct sr_err *err)
                      err);
 }
 
-/* A full piece is written as soon as more data follows. The end of the frame always follows, so the
- * last piece is never empty. */
+/* A full block is written as soon as more data follows. The end of the frame always follows, so the
+ * last block is never empty. */
 static int compress(struct writer *writer, const void *data, size_t size, ZSTD_EndDirective how,
                     struct sr_err *err)
 {
@@ -169,16 +169,16 @@ static int end_archive(struct writer *writer, struct sr_err *err)
     int status;
 
     if (!writer->check.ended) {
-        return sr_err_set(err, SR_INTERNAL, "the stream has no end");
+        return sr_err_set(err, SR_INTERNAL, "the stream has no trailer");
     }
     memcpy(bytes + 4, writer->check.info.content, SR_SNAPSHOT_HASH_BYTES);
     status = compress(writer, bytes, sizeof(bytes), ZSTD_e_end, err);
     return status == SR_OK ? put_block(writer, true, err) : status;
 }
 
-/* ---- What is written ---- */
+/* ---- Streams ---- */
 
-/* The same functions for both readers. */
+/* A common interface for the full and the incremental reader. */
 struct stream {
     void *reader;
     int (*next)(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err);

@@ -129,7 +129,7 @@ int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t afte
             return status;
         }
     }
-    /* The first segment may begin before @after. */
+    /* The first segment may start before @after. */
     while (sr_audit_block_read(&reader->rest, ret)) {
         if (ret->end.number > after) {
             return SR_OK;

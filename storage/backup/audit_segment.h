@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A segment: consecutive blocks of the audit log that were moved to a backup target (decision 0093,
- * docs/formats/audit.md). Its name says which part of which chain it holds:
+ * Reads audit segments: consecutive blocks of the audit log that were moved to a backup target
+ * (decision 0093, docs/formats/audit.md). A segment's name identifies its chain and its range of
+ * entries:
  *
  *   audit/CLUSTER/LAST-HASH-AFTER-HASH.srl      hexadecimal
  *
@@ -47,9 +48,9 @@ struct sr_audit_segment_reader {
  * missing. Any other status comes from a target. */
 int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t after,
                            const struct sr_audit_link *until, struct sr_err *err);
-/* Get the block after the entry @after, which is below reader->until. It is valid until the next
- * call. The caller must follow the chain up to a trusted link: that authenticates the blocks, also
- * those that a former cluster signed. SR_CORRUPT, SR_KEY, or the status of a target. */
+/* Gets the block after the entry @after, which is below reader->until. It is valid until the next
+ * call. The caller must follow the chain up to a trusted link: that authenticates the blocks,
+ * including those that a previous cluster signed. SR_CORRUPT, SR_KEY, or the status of a target. */
 int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t after,
                            struct sr_audit_block *ret, struct sr_err *err);
 void sr_audit_segments_close(struct sr_audit_segment_reader *reader); /* wipes */

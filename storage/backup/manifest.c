@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes and reads signed manifests and proofs. The signature is checked before the content is
- * unpacked, and the content is checked before anybody uses it.
+ * Writes and reads signed manifests and restore test results. The signature is verified before the
+ * content is unpacked, and the content is validated before it is used.
  */
 #include "storage/backup/manifest.h"
 
@@ -18,7 +18,7 @@
 #define MANIFEST_LABEL    "strongroom manifest 1"
 #define TEST_RESULT_LABEL "strongroom proof 1"
 
-/* protobuf-c has no const, but only reads what it packs. */
+/* protobuf-c has no const fields, but packing does not modify them. */
 static ProtobufCBinaryData unconst_bytes(const uint8_t *bytes, size_t size)
 {
     union {
@@ -28,7 +28,7 @@ static ProtobufCBinaryData unconst_bytes(const uint8_t *bytes, size_t size)
     return (ProtobufCBinaryData){size, data.out};
 }
 
-/* ---- Making ---- */
+/* ---- Writing ---- */
 
 static void add_keys(struct sr_manifest_builder *builder, const struct sr_archive_keyring *keyring)
 {
@@ -184,10 +184,10 @@ static int unpack_manifest(struct opened *opened, struct sr_bytes payload, struc
     Strongroom__Manifest *body = (Strongroom__Manifest *)sr_message_unpack_known(
         &strongroom__manifest__descriptor, &opened->arena, payload.data, payload.size, err);
     if (body == NULL && err != NULL && err->status == SR_FORMAT) {
-        return sr_err_set(err, SR_FORMAT, "it has a field that this version does not know");
+        return sr_err_set(err, SR_FORMAT, "it has a field that this version does not support");
     }
     if (body == NULL) {
-        return sr_err_set(err, SR_CORRUPT, "impossible: what is signed is no manifest");
+        return sr_err_set(err, SR_CORRUPT, "malformed: the signed payload is not a manifest");
     }
     opened->manifest.body = body;
     int status = sr_manifest_validate(body, err);
@@ -197,7 +197,7 @@ static int unpack_manifest(struct opened *opened, struct sr_bytes payload, struc
     if (err != NULL) {
         err->status = SR_CORRUPT;
     }
-    (void)sr_err_prefix(err, "impossible");
+    (void)sr_err_prefix(err, "malformed");
     return SR_CORRUPT;
 }
 
@@ -206,7 +206,7 @@ static int check_origin(const Strongroom__Manifest *body, const struct sr_manife
 {
     if (expect->cluster_id != 0 && body->cluster_id != expect->cluster_id) {
         return sr_err_set(err, SR_REJECTED,
-                          "foreign: it is of cluster %016" PRIx64 ", not of %016" PRIx64,
+                          "foreign: it belongs to cluster %016" PRIx64 ", not to %016" PRIx64,
                           body->cluster_id, expect->cluster_id);
     }
     if (expect->target != NULL && strcmp(body->target, expect->target) != 0) {
@@ -227,10 +227,11 @@ static int check_name(const Strongroom__Manifest *body, const char *name, struct
     }
     if (sr_object_parse(name, &parts) && parts.cluster_id == body->cluster_id &&
         (uint32_t)parts.kind == body->kind && parts.sequence > body->sequence) {
-        return sr_err_set(err, SR_REJECTED, "stale: it is the older %s, put in the place of %.95s",
-                          own, name);
+        return sr_err_set(err, SR_REJECTED,
+                          "stale: it is the older %s, stored under the name %.95s", own, name);
     }
-    return sr_err_set(err, SR_REJECTED, "swapped: it is %s, put in the place of %.95s", own, name);
+    return sr_err_set(err, SR_REJECTED, "swapped: it is %s, stored under the name %.95s", own,
+                      name);
 }
 
 static int check_age(const Strongroom__Manifest *body, const struct sr_manifest_expect *expect,
@@ -244,7 +245,7 @@ static int check_age(const Strongroom__Manifest *body, const struct sr_manifest_
     if (body->until_revision < expect->revision_min) {
         return sr_err_set(err, SR_REJECTED,
                           "stale: it ends at revision %" PRId64 ", and %" PRId64
-                          " is known to have been shipped",
+                          " is known to have been backed up",
                           body->until_revision, expect->revision_min);
     }
     return SR_OK;
@@ -262,11 +263,9 @@ static int check_expected(const struct sr_manifest *manifest,
     }
     if (status == SR_OK && expect->sha256 != NULL &&
         memcmp(expect->sha256, manifest->sha256, SR_MANIFEST_HASH_BYTES) != 0) {
-        status =
-            sr_err_set(err, SR_REJECTED,
-                       "swapped: it is another one of sequence %" PRIu64 " than the one that is "
-                       "known",
-                       manifest->body->sequence);
+        status = sr_err_set(err, SR_REJECTED,
+                            "swapped: it differs from the known manifest of sequence %" PRIu64,
+                            manifest->body->sequence);
     }
     return status;
 }
@@ -317,7 +316,7 @@ void sr_manifest_free(struct sr_manifest *manifest)
     sr_free(opened);
 }
 
-/* ---- Proofs ---- */
+/* ---- Restore test results ---- */
 
 int sr_test_result_sign(const Strongroom__RestoreTestResult *result,
                         const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *ret_file,
@@ -327,7 +326,7 @@ int sr_test_result_sign(const Strongroom__RestoreTestResult *result,
     if (status == SR_OK) {
         status = sign(TEST_RESULT_LABEL, &result->base, seed, ret_file, err);
     }
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "sign a proof");
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "sign a restore test result");
 }
 
 static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
@@ -341,7 +340,7 @@ static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
         }
     }
     sr_fingerprint(key, signer);
-    return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, which is not asked to prove",
+    return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, which is not a trusted key",
                       signer);
 }
 
@@ -354,18 +353,19 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id,
         status == SR_OK ? strongroom__restore_test_result__unpack(NULL, payload.size, payload.data)
                         : NULL;
     if (result == NULL) {
-        return sr_err_set(err, SR_CORRUPT, "impossible: what is signed is no proof");
+        return sr_err_set(err, SR_CORRUPT,
+                          "malformed: the signed payload is not a restore test result");
     }
     status = result->base.n_unknown_fields > 0
-                 ? sr_err_set(err, SR_FORMAT, "it has a field that this version does not know")
+                 ? sr_err_set(err, SR_FORMAT, "it has a field that this version does not support")
                  : sr_test_result_validate(result, err);
     if (status == SR_INVALID) {
         status = SR_CORRUPT;
-        (void)sr_err_prefix(err, "impossible");
+        (void)sr_err_prefix(err, "malformed");
     }
     if (status == SR_OK && cluster_id != 0 && result->cluster_id != cluster_id) {
         status = sr_err_set(err, SR_REJECTED,
-                            "foreign: it is of cluster %016" PRIx64 ", not of %016" PRIx64,
+                            "foreign: it belongs to cluster %016" PRIx64 ", not to %016" PRIx64,
                             result->cluster_id, cluster_id);
     }
     if (status != SR_OK) {
@@ -392,5 +392,6 @@ int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
         status = unpack_test_result((struct sr_bytes){payload, size}, cluster_id, ret, &local);
     }
     sr_free(payload);
-    return status == SR_OK ? SR_OK : sr_err_set(err, status, "proof: %.480s", local.text);
+    return status == SR_OK ? SR_OK
+                           : sr_err_set(err, status, "restore test result: %.480s", local.text);
 }

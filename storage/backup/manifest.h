@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Manifests: for each archive, the cluster writes a signed description, and each manifest is
- * chained to the one before. Results of restore tests are signed in the same way and called
- * proofs. docs/formats/manifest.md has the bytes and the rules.
+ * Writes and verifies manifests. For each archive the cluster writes a signed description, which is
+ * chained to the previous one. Restore test results are signed in the same way.
+ * docs/formats/manifest.md has the format and the rules.
  *
- * An error begins with one word for its kind, and a sentence follows:
+ * An error message starts with one word for its class:
  *
- *   truncated   the file is cut, or archives are missing that newer manifests name
+ *   truncated   the file is truncated, or archives that newer manifests link to are missing
  *   edited      the signature does not match
  *   foreign     it belongs to another cluster or target, or another key signed it
  *   swapped     it has the name of another manifest, or describes another archive
  *   stale       it is older than what is known to exist
- *   reordered   it does not follow the one before
+ *   reordered   it does not follow the previous one
  *
- * Any thread. Nothing here reads files or uses the network.
+ * Thread-safe. Nothing here reads files or uses the network.
  */
 #ifndef SR_STORAGE_BACKUP_MANIFEST_H
 #define SR_STORAGE_BACKUP_MANIFEST_H
@@ -32,8 +32,8 @@
 #define SR_MANIFEST_GROUPS_MAX     65536 /* 512 GiB in groups of 8 MiB */
 #define SR_MANIFEST_TEXT_CHARS_MAX 255   /* of each name in it */
 
-/* Whether a text for people may have @byte after @before (0: none). Control characters are
- * forbidden, including those beyond ASCII that terminals understand. */
+/* Whether displayed text may contain @byte after @before (0: none). Control characters are
+ * forbidden, including the non-ASCII ones that terminals interpret. */
 bool sr_manifest_is_text_byte(unsigned char before, unsigned char byte);
 
 /* ---- Names under a target's prefix ---- */
@@ -76,10 +76,11 @@ struct sr_manifest_builder {
     Strongroom__RetiredKey previous_keys[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
     Strongroom__RetiredKey *previous_key_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
-/* Fill in what the archive says of itself: format, kind, ids, revisions, hashes, size, digests,
- * object name, and the key ids of @keyring. @digests and @keyring are borrowed until close. The
- * caller sets the rest of draft->manifest: cluster_name, member_id, target, base_archive_id, kept,
- * oldest_sequence, region, begun_ms, ended_ms, and newest_change_ms if it has a better value. */
+/* Fills in the fields that come from the archive: format, kind, IDs, revisions, hashes, size,
+ * digests, object name, and the key IDs of @keyring. @digests and @keyring are borrowed until
+ * close. The caller sets the rest of builder->manifest: cluster_name, member_id, target,
+ * base_archive_id, kept, oldest_sequence, region, started_ms, finished_ms, and newest_change_ms if
+ * it has a better value. */
 void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequence,
                               const struct sr_archive_info *info,
                               const struct sr_archive_digests *digests,
@@ -90,23 +91,23 @@ void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint6
                                       const uint8_t sha256[SR_MANIFEST_HASH_BYTES]);
 void sr_manifest_builder_close(struct sr_manifest_builder *builder);
 
-/* Check @manifest, sign it with the Ed25519 key of @seed, and append the file to @ret_file. The
- * next manifest is chained to @ret_sha256. SR_INVALID: a field is missing or impossible.
+/* Validates @manifest, signs it with the Ed25519 key of @seed, and appends the file to @ret_file.
+ * The next manifest is chained to @ret_sha256. SR_INVALID: a field is missing or invalid.
  * SR_CRYPTO. */
 int sr_manifest_sign(const Strongroom__Manifest *manifest, const uint8_t seed[SR_SIGNING_BYTES],
                      struct sr_buf *ret_file, uint8_t ret_sha256[SR_MANIFEST_HASH_BYTES],
                      struct sr_err *err);
 
-/* What the reader already knows about a manifest. Zero or NULL: nothing. */
+/* What the reader expects of a manifest. Zero or NULL: anything. */
 struct sr_manifest_expect {
     const char *name;    /* the name of the object */
     uint64_t cluster_id; /* 0: any */
     const char *target;
-    const uint8_t *public_key; /* who must have signed */
+    const uint8_t *public_key; /* the required signer */
     const char *fingerprint;   /* the same key, as a fingerprint */
     uint64_t sequence_min;     /* a sequence of this kind that is known to have existed */
     int64_t revision_min;      /* likewise */
-    const uint8_t *sha256;     /* of the file, from the backup catalogue or a later manifest */
+    const uint8_t *sha256;     /* of the file, from the backup catalog or a later manifest */
 };
 
 struct sr_manifest {
@@ -115,12 +116,12 @@ struct sr_manifest {
     uint8_t sha256[SR_MANIFEST_HASH_BYTES]; /* of the file */
 };
 
-/* Check and unpack @file. Release the result with sr_manifest_free. SR_CORRUPT (truncated, edited
- * or impossible), SR_REJECTED (foreign, swapped or stale), SR_FORMAT (a newer version made it),
- * SR_CRYPTO. */
+/* Verifies and unpacks @file. Release the result with sr_manifest_free. SR_CORRUPT (truncated,
+ * edited, or malformed), SR_REJECTED (foreign, swapped, or stale), SR_FORMAT (from a newer
+ * version), SR_CRYPTO. */
 int sr_manifest_open(struct sr_bytes file, const struct sr_manifest_expect *expect,
                      struct sr_manifest **ret, struct sr_err *err);
-void sr_manifest_free(struct sr_manifest *manifest); /* NULL is fine */
+void sr_manifest_free(struct sr_manifest *manifest); /* accepts NULL */
 
 /* Check that an archive is the one that @manifest describes: its header (from
  * sr_archive_reader_header or sr_archive_peek), its totals, and the digest of its bytes.
@@ -139,28 +140,27 @@ struct sr_manifest_chain {
     size_t missing;            /* named by the newest one, but not there: pruned or removed */
     uint64_t missing_sequence; /* the newest of these; 0: none */
 };
-/* Check the @count manifests of one target and one kind, in any order. The chain of the newest one
+/* Checks the @count manifests of one target and one kind, in any order. The chain of the newest one
  * moves to the front of @list, sorted by sequence. The others follow. They come from claims that
  * another member took over: they are valid, but not on the chain.
  *
- *   incremental  each is chained to the one before and begins where that ended. None may be
+ *   incremental  each is chained to the previous one and starts where that ends. None may be
  *                missing in between, only before the first
- *   full         the newest one, and those that it names
+ *   full         the newest one, and those that it links to
  *
- * The caller judges who signed them.
- * SR_CORRUPT: truncated, reordered. SR_REJECTED: foreign (two clusters, targets or kinds), swapped
- * (two of one sequence). SR_NOT_FOUND: @count is 0. */
+ * The caller validates the signers. SR_CORRUPT: truncated, reordered. SR_REJECTED: foreign (two
+ * clusters, targets, or kinds), swapped (two of one sequence). SR_NOT_FOUND: @count is 0. */
 int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_manifest_chain *ret,
                             struct sr_err *err);
 
-/* ---- Proofs ---- */
+/* ---- Restore test results ---- */
 
 int sr_test_result_sign(const Strongroom__RestoreTestResult *result,
                         const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *ret_file,
                         struct sr_err *err);
-/* Check and unpack @file. Free the result with strongroom__restore_test_result__free_unpacked(*ret,
- * NULL). The proof must belong to @cluster_id (0: any). One of the @key_count keys must have signed
- * it: the cluster's, or one of its recovery keys. SR_CORRUPT, SR_REJECTED, SR_FORMAT, SR_CRYPTO. */
+/* Verifies and unpacks @file. Free the result with strongroom__restore_test_result__free_unpacked.
+ * It must belong to @cluster_id (0: any), and be signed by one of the @key_count keys: the
+ * cluster's, or one of its recovery keys. SR_CORRUPT, SR_REJECTED, SR_FORMAT, SR_CRYPTO. */
 int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
                         const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
                         Strongroom__RestoreTestResult **ret, struct sr_err *err);

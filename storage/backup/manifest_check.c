@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Compares manifests with archives, and with each other. The second part walks the chain from the
- * newest manifest back, and tells apart what was pruned and what is missing.
+ * Compares manifests with archives, and with each other. The latter walks the chain backward from
+ * the newest manifest, and distinguishes pruned manifests from missing ones.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -24,17 +24,17 @@ int sr_manifest_check_header(const struct sr_manifest *manifest,
 {
     const Strongroom__Manifest *body = manifest->body;
     if (header->cluster_id != body->cluster_id) {
-        return swapped(manifest, err, "it is of another cluster");
+        return swapped(manifest, err, "cluster mismatch");
     }
     if ((uint32_t)header->kind != body->kind) {
-        return swapped(manifest, err, "it is of another kind");
+        return swapped(manifest, err, "kind mismatch");
     }
     if (memcmp(header->id, body->archive_id.data, SR_ARCHIVE_ID_BYTES) != 0) {
-        return swapped(manifest, err, "it has another id");
+        return swapped(manifest, err, "archive ID mismatch");
     }
     if (header->since != body->since_revision || header->revision != body->until_revision ||
         header->index != body->index || header->term != body->term) {
-        return swapped(manifest, err, "it is of another point");
+        return swapped(manifest, err, "revision, index, or term mismatch");
     }
     return SR_OK;
 }
@@ -49,16 +49,16 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
     }
     if (memcmp(info->keyed_content, body->content_hash.data, SR_SNAPSHOT_HASH_BYTES) != 0 ||
         info->versions != body->versions) {
-        return swapped(manifest, err, "it has another content");
+        return swapped(manifest, err, "content mismatch");
     }
     if (info->audit.head.number != body->audit_until ||
         (body->audit_until > 0 &&
          memcmp(info->audit.head.hash, body->audit_hash.data, SR_AUDIT_HASH_BYTES) != 0)) {
-        return swapped(manifest, err, "its audit log has another head");
+        return swapped(manifest, err, "audit log head mismatch");
     }
     if (body->state_hash.len > 0 &&
         memcmp(info->keyed_state, body->state_hash.data, body->state_hash.len) != 0) {
-        return swapped(manifest, err, "it has another state hash");
+        return swapped(manifest, err, "state hash mismatch");
     }
     return SR_OK;
 }
@@ -69,12 +69,12 @@ int sr_manifest_check_object(const struct sr_manifest *manifest, uint64_t size,
     const Strongroom__Manifest *body = manifest->body;
     if (size < body->size) {
         return sr_err_set(err, SR_CORRUPT,
-                          "truncated: %s has %" PRIu64 " bytes, its manifest says %" PRIu64,
+                          "truncated: %s has %" PRIu64 " bytes, but its manifest records %" PRIu64,
                           body->object, size, body->size);
     }
     if (size > body->size || memcmp(sha256, body->sha256.data, SR_MANIFEST_HASH_BYTES) != 0) {
         return sr_err_set(err, SR_CORRUPT,
-                          "edited: %s has another digest or size than its manifest says",
+                          "edited: the digest or size of %s does not match its manifest",
                           body->object);
     }
     return SR_OK;
@@ -121,7 +121,7 @@ static int check_same_origin(const struct chain *chain, struct sr_err *err)
             strcmp(one->body->target, newest->body->target) != 0 ||
             one->body->kind != newest->body->kind) {
             return sr_err_set(err, SR_REJECTED,
-                              "foreign: %s and %s are not of one cluster, target and kind",
+                              "foreign: %s and %s differ in cluster, target, or kind",
                               one->body->object, newest->body->object);
         }
         if (one->body->sequence == chain->list[i + 1]->body->sequence) {
@@ -140,8 +140,8 @@ static int follow(struct chain *chain, const struct sr_manifest *from,
     const struct sr_manifest *to = chain->list[at];
     if (memcmp(to->sha256, link->sha256.data, SR_MANIFEST_HASH_BYTES) != 0) {
         return sr_err_set(err, SR_CORRUPT,
-                          "reordered: manifest %" PRIu64 " follows another manifest %" PRIu64
-                          " than the one that is there",
+                          "reordered: manifest %" PRIu64 " follows a different manifest %" PRIu64
+                          " than the stored one",
                           from->body->sequence, link->sequence);
     }
     if (to->body->until_revision > from->body->until_revision) {
@@ -173,8 +173,8 @@ static int handle_missing_link(struct chain *chain, const Strongroom__ManifestLi
     }
     if (chain->list[0]->body->sequence < link->sequence) {
         return sr_err_set(err, SR_CORRUPT,
-                          "truncated: changes %" PRIu64 " are missing, although there are "
-                          "older and newer ones",
+                          "truncated: incremental backup %" PRIu64
+                          " is missing, although there are older and newer ones",
                           link->sequence);
     }
     if (oldest != 0) {

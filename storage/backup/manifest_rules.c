@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which values a manifest and a proof may have. A signature only proves who wrote them, so sizes,
- * names and links are checked as well.
+ * Validates the fields of manifests and restore test results. A signature only identifies the
+ * writer, so sizes, names, and links are checked as well.
  */
 #include "storage/backup/manifest_rules.h"
 
@@ -43,15 +43,14 @@ static bool is_name(const char *name, size_t max)
     return size > 0 && size <= max;
 }
 
-/* Refuse the first 32 characters, delete, and those from U+0080 to U+009F, which some terminals
- * read as single bytes. */
+/* Rejects the C0 controls, DEL, and U+0080 to U+009F, which some terminals read as single bytes. */
 bool sr_manifest_is_text_byte(unsigned char before, unsigned char byte)
 {
     bool is_second = byte >= 0x80 && byte < 0xa0;
     return byte >= ' ' && byte != 0x7f && !(is_second && (before < 0x80 || before == 0xc2));
 }
 
-/* People see this text, so it has no control characters. */
+/* This text is displayed, so it must not contain control characters. */
 static bool is_text(const char *text)
 {
     size_t size = strlen(text);
@@ -72,10 +71,10 @@ static int check_format(uint32_t format, uint32_t incompatible, struct sr_err *e
         return sr_err_set(err, SR_FORMAT, "the backup was " SR_OLD_FORMAT_HINT);
     }
     if (format != SR_MANIFEST_FORMAT || incompatible != 0) {
-        return sr_err_set(err, SR_FORMAT,
-                          "it is of format %u with features 0x%x, which this "
-                          "version does not know",
-                          (unsigned)format, (unsigned)incompatible);
+        return sr_err_set(
+            err, SR_FORMAT,
+            "it has format %u with features 0x%x, which this version does not support",
+            (unsigned)format, (unsigned)incompatible);
     }
     return SR_OK;
 }
@@ -83,10 +82,10 @@ static int check_format(uint32_t format, uint32_t incompatible, struct sr_err *e
 static int check_names(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
     if (!is_name(manifest->target, SR_BACKUP_NAME_BYTES_MAX)) {
-        return invalid(err, "it names no target");
+        return invalid(err, "invalid target name");
     }
     if (!is_text(manifest->cluster_name) || !is_text(manifest->region)) {
-        return invalid(err, "the cluster's name or the region is no text");
+        return invalid(err, "invalid cluster name or region");
     }
     return SR_OK;
 }
@@ -95,19 +94,19 @@ static int check_revisions(const Strongroom__Manifest *manifest, struct sr_err *
 {
     bool full = manifest->kind == SR_ARCHIVE_FULL;
     if (!full && manifest->kind != SR_ARCHIVE_INCREMENTAL) {
-        return invalid(err, "it is of an unknown kind");
+        return invalid(err, "unknown backup kind");
     }
     if (manifest->until_revision < 1 || manifest->since_revision < 0 ||
         manifest->since_revision > manifest->until_revision ||
         (full && manifest->since_revision != 0)) {
-        return invalid(err, "its revisions are impossible");
+        return invalid(err, "invalid revisions");
     }
     if ((full && (manifest->base_archive_id.len != 0 || manifest->oldest_sequence != 0)) ||
         (!full && manifest->n_kept != 0) || manifest->oldest_sequence > manifest->sequence) {
-        return invalid(err, "it says what belongs to another kind");
+        return invalid(err, "it has fields of the other backup kind");
     }
     if (manifest->started_ms > manifest->finished_ms) {
-        return invalid(err, "it ended before it began");
+        return invalid(err, "it finished before it started");
     }
     return SR_OK;
 }
@@ -118,16 +117,16 @@ static int check_object(const Strongroom__Manifest *manifest, struct sr_err *err
     if (!sr_object_parse(manifest->object, &parts) || parts.type != SR_OBJECT_ARCHIVE ||
         parts.cluster_id != manifest->cluster_id || (uint32_t)parts.kind != manifest->kind ||
         parts.sequence != manifest->sequence || parts.revision != manifest->until_revision) {
-        return invalid(err, "its object has a name that is not its own");
+        return invalid(err, "its object name does not match its fields");
     }
     uint64_t groups = manifest->size / SR_ARCHIVE_GROUP_BYTES +
                       (manifest->size % SR_ARCHIVE_GROUP_BYTES > 0 ? 1 : 0);
     if (manifest->size == 0 || manifest->n_groups != groups || groups > SR_MANIFEST_GROUPS_MAX) {
-        return invalid(err, "the size and the digests of its object do not fit");
+        return invalid(err, "the number of digests does not match the size of its object");
     }
     for (size_t i = 0; i < manifest->n_groups; i++) {
         if (!is_hash(&manifest->groups[i])) {
-            return invalid(err, "a digest of its object has a wrong length");
+            return invalid(err, "a digest of its object has the wrong length");
         }
     }
     return SR_OK;
@@ -140,16 +139,16 @@ static int check_hashes(const Strongroom__Manifest *manifest, struct sr_err *err
         !is_hash(&manifest->content_hash) ||
         manifest->audit_hash.len != (manifest->audit_until > 0 ? SR_AUDIT_HASH_BYTES : 0) ||
         !is_hash(&manifest->sha256)) {
-        return invalid(err, "a hash or an id is missing or has a wrong length");
+        return invalid(err, "a hash or an ID is missing or has the wrong length");
     }
     if (manifest->wrapping_key_id.len + manifest->n_recovery_key_ids == 0 ||
         (manifest->wrapping_key_id.len != 0 && manifest->wrapping_key_id.len != SR_KEY_ID_BYTES) ||
         manifest->n_recovery_key_ids > SR_RECOVERY_KEYS_MAX) {
-        return invalid(err, "it does not say who can open the archive");
+        return invalid(err, "invalid list of keys that can decrypt the archive");
     }
     for (size_t i = 0; i < manifest->n_recovery_key_ids; i++) {
         if (manifest->recovery_key_ids[i].len != SR_KEY_ID_BYTES) {
-            return invalid(err, "the id of a recovery key has a wrong length");
+            return invalid(err, "a recovery key ID has the wrong length");
         }
     }
     return SR_OK;
@@ -160,17 +159,17 @@ static int check_links(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
     uint64_t before = 0;
     if (manifest->n_kept > SR_MANIFEST_KEPT_MAX) {
-        return invalid(err, "it names too many earlier ones");
+        return invalid(err, "too many links to earlier manifests");
     }
     for (size_t i = 0; i <= manifest->n_kept; i++) {
         const Strongroom__ManifestLink *link =
             i < manifest->n_kept ? manifest->kept[i] : manifest->previous;
         if (link == NULL && manifest->n_kept == 0) {
-            break; /* the first of all */
+            break; /* the first manifest */
         }
         if (link == NULL || link->sequence <= before || link->sequence >= manifest->sequence ||
             !is_hash(&link->sha256)) {
-            return invalid(err, "the earlier ones that it names are not in order");
+            return invalid(err, "its links to earlier manifests are out of order");
         }
         before = link->sequence;
     }
@@ -190,7 +189,7 @@ static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_e
         is_valid = manifest->kind == SR_ARCHIVE_FULL && i < SR_BACKUP_RENAMED_MAX &&
                    manifest->renamed_sha256[i].len == SR_MANIFEST_HASH_BYTES;
     }
-    return is_valid ? SR_OK : invalid(err, "what it says of keys and changes before is impossible");
+    return is_valid ? SR_OK : invalid(err, "invalid retired keys or hashes of earlier backups");
 }
 
 int sr_manifest_validate(const Strongroom__Manifest *manifest, struct sr_err *err)
@@ -222,14 +221,14 @@ int sr_test_result_validate(const Strongroom__RestoreTestResult *result, struct 
     }
     if (!is_name(result->target, SR_BACKUP_NAME_BYTES_MAX) || !is_text(result->tester) ||
         !is_text(result->reason) || result->cluster_id == 0 || result->sequence == 0) {
-        return invalid(err, "it does not say what was proven, and by whom");
+        return invalid(err, "invalid target, tester, reason, cluster, or sequence");
     }
     if (result->archive_id.len != SR_ARCHIVE_ID_BYTES || !is_hash(&result->manifest_sha256) ||
         !is_hash_or_none(&result->state_hash)) {
-        return invalid(err, "a hash or an id is missing or has a wrong length");
+        return invalid(err, "a hash or an ID is missing or has the wrong length");
     }
     if (result->started_ms > result->finished_ms || (!result->success && result->reason[0] == 0)) {
-        return invalid(err, "it ended before it began, or failed without a reason");
+        return invalid(err, "it finished before it started, or failed without a reason");
     }
     return SR_OK;
 }

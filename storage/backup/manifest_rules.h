@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which values a manifest and a proof may have. Both signer and reader check them. Inside storage/
- * only.
+ * Validates the fields of manifests and restore test results, for both the signer and the reader.
+ * Private to storage/.
  */
 #ifndef SR_STORAGE_BACKUP_MANIFEST_RULES_H
 #define SR_STORAGE_BACKUP_MANIFEST_RULES_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each thread takes the next index until none is left or one has failed. Indexes are handed out in
- * order, so all below a failed one have started, and they run to their end.
+ * A small thread pool. Each thread takes the next index until none is left or one has failed.
+ * Indexes are assigned in order, so all below a failed one have started, and they run to
+ * completion.
  */
 #include "storage/backup/parallel.h"
 
@@ -15,7 +16,7 @@ struct pool {
     const struct sr_parallel *parallel;
     size_t count;
     pthread_mutex_t lock; /* all below */
-    size_t next;          /* the lowest index that has not begun */
+    size_t next;          /* the lowest index that has not started */
     size_t failed;        /* the lowest index that has failed; count: none */
     struct sr_err err;    /* of that one */
 };
@@ -71,7 +72,7 @@ static void *work(void *arg)
     return NULL;
 }
 
-/* The caller's thread works too. If the system refuses more threads, the work only takes longer. */
+/* The caller's thread works too. If no more threads can be created, the work only takes longer. */
 static void run_workers(struct pool *pool)
 {
     const struct sr_targets *targets = &pool->parallel->targets;
@@ -108,5 +109,5 @@ int sr_parallel_run(const struct sr_parallel *parallel, size_t count, size_t *re
     if (pool.failed < count) {
         return sr_err_set(err, pool.err.status, "%s", pool.err.text);
     }
-    return pool.next == count ? SR_OK : sr_err_set(err, SR_CLOSED, "it is to stop");
+    return pool.next == count ? SR_OK : sr_err_set(err, SR_CLOSED, "canceled");
 }

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs many small requests to a distant target at the same time, because most of the time goes
- * into waiting for answers.
+ * Runs many small requests to a remote target concurrently, to hide their latency.
  *
- *   0, 1, 2 ... count - 1, in this order ──► the next free thread, with a target of its own
+ *   0, 1, 2 ... count - 1, in this order ──► the next free thread, with its own connection
  *
  * Invariants:
- *   1. no two threads use the same target at a time;
- *   2. when a call fails, all calls with a lower index have run to their end. So the speed of
- *      the threads does not decide which failure is reported.
+ *   1. no two threads use the same connection at a time;
+ *   2. when a call fails, all calls with a lower index have run to completion, so thread
+ *      timing does not affect which failure is reported.
  */
 #ifndef SR_STORAGE_BACKUP_PARALLEL_H
 #define SR_STORAGE_BACKUP_PARALLEL_H
@@ -19,8 +18,8 @@
 #include "base/err.h"
 #include "storage/target/target.h"
 
-/* Several connections to the same place, at least one. Borrowed: nobody else may use them
- * meanwhile, except to cancel them. */
+/* One or more connections to the same target. Borrowed exclusively, except that they may be
+ * canceled. */
 struct sr_targets {
     struct sr_target *const *list;
     size_t count;
@@ -37,10 +36,10 @@ struct sr_parallel {
     void *arg;
 };
 
-/* Make one call for each index below @count, and return when all calls have ended. With one target
+/* Makes one call for each index below @count, and returns when all have finished. With one target
  * this is a loop on the caller's thread. After a failure no further call starts, and running ones
- * finish. Returns SR_OK, or the failure with the lowest index, which goes to *ret_failed.
- * SR_CLOSED, with *ret_failed = @count: it was stopped before all calls had started, and none has
+ * finish. Returns SR_OK, or the failure with the lowest index, which is stored in *ret_failed.
+ * SR_CLOSED, with *ret_failed = @count: it was stopped before all calls had started, and none
  * failed. @ret_failed may be NULL. */
 int sr_parallel_run(const struct sr_parallel *parallel, size_t count, size_t *ret_failed,
                     struct sr_err *err);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes the cluster's earlier signing keys into the draft of a manifest, and looks for a key among
- * those that a manifest names.
+ * Writes the cluster's previous signing keys into a manifest, and searches them for a key.
  */
 #include "storage/backup/signers.h"
 
@@ -11,7 +10,7 @@
 #include "proto/limits.h"
 #include "storage/encryption/rotation_chain.h"
 
-/* From the signer back: nobody before a link that does not hold is followed by it. */
+/* Walks backward from the signer, and stops at the first invalid signature. */
 bool sr_signers_include(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES])
 {
     const uint8_t *next = manifest->public_key;
@@ -28,14 +27,14 @@ bool sr_signers_include(const struct sr_manifest *manifest, const uint8_t key[SR
     return false;
 }
 
-/* How many signed before @signer, as far as @catalog knows. */
+/* How many keys precede @signer according to @catalog. */
 static size_t count_before(const Strongroom__BackupCatalog *catalog,
                            const uint8_t signer[SR_SIGNING_BYTES])
 {
     size_t count = 0;
     while (count < catalog->n_retired_keys &&
            memcmp(catalog->retired_keys[count]->public_key.data, signer, SR_SIGNING_BYTES) != 0) {
-        count++; /* up to the signer, if the secret was drawn anew since the archive was begun */
+        count++; /* stop at the signer, if the secret was rotated during the backup */
     }
     return count;
 }

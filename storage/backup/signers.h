@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who signed before: each manifest has the line of keys that followed each other
- * (storage/encryption/rotation_chain.h, decision 0041). Any thread.
+ * Handles the key rotation chain in each manifest (storage/encryption/rotation_chain.h, decision
+ * 0041). Thread-safe.
  */
 #ifndef SR_STORAGE_BACKUP_SIGNERS_H
 #define SR_STORAGE_BACKUP_SIGNERS_H
@@ -9,11 +9,12 @@
 #include "proto/backup.pb-c.h"
 #include "storage/backup/manifest.h"
 
-/* Whether who signed @manifest came after @key, as @key and all between them have signed. */
+/* Whether the signer of @manifest succeeds @key, with each key having signed the next. */
 bool sr_signers_include(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES]);
 
-/* Say in @builder who signed before @signer, as @catalog knows, and, in a full backup, which
- * changes were the last. Nothing while there was no other key. @catalog must outlive @builder. */
+/* Adds to @builder the keys that precede @signer according to @catalog and, for a full backup, the
+ * hash of the last incremental manifest. Adds nothing if the key was never rotated. @catalog must
+ * outlive @builder. */
 void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__BackupCatalog *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES]);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The expiry of a backup is the latest date at which a rule of retention.h or its lock keeps it,
- * provided that backups continue on schedule and pass their restore tests.
+ * Estimates when backups expire: the latest date until which a rule of retention.h or an object
+ * lock keeps them, provided that backups continue on schedule and pass their restore tests.
  */
 #include "node/backup/erasure/readable.h"
 
@@ -40,7 +40,7 @@ static uint64_t interval_ms(const struct sr_config_backup *config)
     return config->full_interval_ms > 0 ? config->full_interval_ms : DAY_MS;
 }
 
-/* Until when a restore to a point in time can need what was written at @time_ms. */
+/* The time until which a point-in-time restore can need data written at @time_ms. */
 static uint64_t window_end(const struct sr_config_backup *config, uint64_t time_ms)
 {
     return time_ms + config->retention.incremental_days * DAY_MS + 2 * interval_ms(config);

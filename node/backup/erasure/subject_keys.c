@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One round compares the target with one point of this node's state. Members whose recovery keys
- * differ each keep an object of their own, so that no one configuration decides who can restore.
+ * Uploads the subject keys. Each round compares the target with one point of this node's state.
+ * Members with different recovery keys each maintain their own object, so that no single
+ * configuration decides which keys can restore.
  */
 #include "node/backup/erasure/subject_keys.h"
 
@@ -16,17 +17,17 @@
 #include "node/backup/job_internal.h"
 #include "storage/state/backup/backups.h"
 
-/* A round that erasures or another member have overtaken begins again. */
+/* A round restarts if an erasure or another member supersedes it. */
 #define ROUNDS_MAX 8
 
 static int superseded(struct round *round, struct sr_err *err)
 {
     round->is_superseded = true;
-    return sr_err_set(err, SR_AGAIN, "they change faster than this member follows");
+    return sr_err_set(err, SR_AGAIN, "keys changed during the upload");
 }
 
-/* Name the object that this node would write. The epoch key goes into the name, too: after all
- * disks were set back, an epoch can come again with another key. */
+/* Computes the name of the object that this node would write. The name also depends on the epoch
+ * key, because after a rollback of all disks an epoch can recur with a different key. */
 static int start_round(struct round *round, struct sr_err *err)
 {
     const struct sr_backup_context *context = round->uploader->context;
@@ -54,7 +55,7 @@ static int start_round(struct round *round, struct sr_err *err)
     return status;
 }
 
-/* ---- The newest ---- */
+/* ---- The newest object ---- */
 
 static int read_back(struct round *round, const struct sr_subject_keys_name *name,
                      struct sr_err *err)
@@ -74,7 +75,7 @@ static int read_back(struct round *round, const struct sr_subject_keys_name *nam
     return status == SR_NOT_FOUND ? superseded(round, err) : status;
 }
 
-/* Set keeper->there to the newest whole object that is not of a past epoch, or to zeros. */
+/* Sets uploader->stored to the newest intact object that is not from a past epoch, or to zeros. */
 static int find_newest(struct round *round, struct sr_err *err)
 {
     struct sr_key_uploader *uploader = round->uploader;
@@ -86,7 +87,7 @@ static int find_newest(struct round *round, struct sr_err *err)
              (name->key_tag != round->desired.key_tag || name->index > round->desired.index))) {
             continue;
         }
-        /* Nothing is removed on the strength of an earlier reading. */
+        /* Read the object again before older ones are deleted. */
         bool is_known = !round->thorough && (!round_has_older(round) || uploader->is_locked) &&
                         strcmp(name->text, uploader->stored.text) == 0;
         int read = is_known ? SR_OK : read_back(round, name, err);
@@ -102,7 +103,7 @@ static bool is_up_to_date(const struct round *round)
 {
     const struct sr_subject_keys_name *stored = &round->uploader->stored;
     if (stored->point.epoch > round->desired.point.epoch) {
-        return true; /* round_list has seen that this member has got there meanwhile */
+        return true; /* round_list verified that this member has since caught up */
     }
     return stored->point.epoch == round->desired.point.epoch &&
            stored->key_tag == round->desired.key_tag &&
@@ -127,19 +128,19 @@ static int upload_keys(struct round *round, struct sr_err *err)
                                                       .single_request_bytes = file.size};
         status = sr_target_put_bytes(round->key_target, round->desired.text, file.data, file.size,
                                      &options, err);
-        status =
-            status == SR_NOT_FOUND ? superseded(round, err) : status; /* another one has tidied */
+        status = status == SR_NOT_FOUND ? superseded(round, err)
+                                        : status; /* cleaned up by another member */
     }
     sr_buf_wipe(&file);
     round->uploader->stored = (struct sr_subject_keys_name){0};
     status = status == SR_OK ? find_newest(round, err) : status;
     if (status == SR_OK && strcmp(round->uploader->stored.text, round->desired.text) < 0) {
-        return sr_err_set(err, SR_CORRUPT, "%s does not read back", round->desired.text);
+        return sr_err_set(err, SR_CORRUPT, "failed to read back %s", round->desired.text);
     }
     return status;
 }
 
-/* Tell the cluster what is new. @problem with a status: older keys may still be there. */
+/* Proposes the target's new erasure status. If @problem is set, older keys may still be stored. */
 static void report(const struct round *round, struct sr_err problem)
 {
     const struct sr_key_uploader *uploader = round->uploader;
@@ -156,11 +157,10 @@ static void report(const struct round *round, struct sr_err problem)
         target.key_epoch = uploader->stored.point.epoch;
     }
     if (uploader->is_locked && (problem.status == SR_OK || problem.status == SR_REJECTED)) {
-        (void)sr_err_set(
-            &problem, SR_REJECTED,
-            "%s locks the subjects' keys by its default retention, so that they cannot be "
-            "destroyed: remove that rule, or name another place in subject_keys_url",
-            sr_target_title(round->key_target));
+        (void)sr_err_set(&problem, SR_REJECTED,
+                         "the default retention of %s locks the subject keys, so they cannot be "
+                         "destroyed: remove that rule, or set subject_keys_url to another location",
+                         sr_target_title(round->key_target));
     }
     for (char *at = problem.text; *at != 0; at++) {
         *at = (char)(*at < ' ' || *at > '~' ? '?' : *at); /* it may quote the server */
@@ -169,14 +169,14 @@ static void report(const struct round *round, struct sr_err problem)
     target.error = problem.text;
     change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET;
     change.target = &target;
-    bool is_other = strcmp(target.error, known->error) != 0;
-    if (is_other && problem.status != SR_OK) {
-        sr_log(SR_LOG_WARN, "erasure", "keys cannot be destroyed at a target",
+    bool error_changed = strcmp(target.error, known->error) != 0;
+    if (error_changed && problem.status != SR_OK) {
+        sr_log(SR_LOG_WARN, "erasure", "failed to destroy subject keys at a target",
                "target=%s reason=\"%s\"", target.name, problem.text);
     }
-    if (is_other || target.destroyed > known->destroyed || target.confirmed > known->confirmed ||
-        target.key_epoch > known->key_epoch) {
-        (void)context->env.erasure(context->env.arg, &change); /* or the next round does */
+    if (error_changed || target.destroyed > known->destroyed ||
+        target.confirmed > known->confirmed || target.key_epoch > known->key_epoch) {
+        (void)context->env.erasure(context->env.arg, &change); /* retried in the next round */
     }
     sr_erasure_free(now);
 }
@@ -225,7 +225,7 @@ int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, stru
         sr_backup_secret_free(round.secret);
         sr_erasure_free(round.erasure_state);
         if (!round.is_superseded || round.is_last) {
-            return status == SR_OK ? SR_OK : sr_err_prefix(err, "the subjects' keys");
+            return status == SR_OK ? SR_OK : sr_err_prefix(err, "subject keys");
         }
         job_pause();
     }
@@ -236,8 +236,8 @@ bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t i
     return index > uploader->covered_index;
 }
 
-/* Whether the cluster waits for this target, or this member has not looked since an erasure.
- * @ret_alone: it has no other member. @ret_has_failed: the last round had a problem. */
+/* Whether an erasure is waiting for this target, or this member has not checked it since an
+ * erasure. @ret_alone: this is the only member. @ret_has_failed: the last round failed. */
 static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_alone,
                              bool *ret_has_failed)
 {
@@ -284,7 +284,7 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader)
     }
     if ((!has_failed && (is_alone || env->rank(env->arg) == SR_RANK_LEADER)) ||
         env->monotonic_ns(env->arg) >= uploader->due_ns) {
-        (void)sr_key_uploader_ensure(uploader, false, &err); /* it has told the cluster */
+        (void)sr_key_uploader_ensure(uploader, false, &err); /* it reports its own errors */
         uploader->due_ns = 0;
     }
 }

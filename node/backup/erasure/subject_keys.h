@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps the subjects' keys at a target (storage/backup/restore/subject_keys.h): there before any
- * backup that needs them, and replaced after an erasure.
+ * Maintains the subject keys at a target (storage/backup/restore/subject_keys.h). They are uploaded
+ * before any backup that needs them, and replaced after an erasure.
  *
- *   list ──► the newest whole one will not do? put one ──► remove older ones ──► tell the cluster
+ *   list ──► upload if the newest intact object is stale ──► delete older ones ──► report
  *
- * It needs no claim. Several members may do this at once, and one that is behind or late, since
- * each removes only what is older than an object that it has read back. Inside node/backup only; on
- * the thread of one job; blocks.
+ * No claim is needed. Several members, even lagging ones, may run this concurrently, because each
+ * deletes only objects older than one that it has read back. Private to node/backup. Runs on the
+ * thread of one job, and blocks.
  */
 #ifndef SR_NODE_BACKUP_ERASURE_SUBJECT_KEYS_H
 #define SR_NODE_BACKUP_ERASURE_SUBJECT_KEYS_H
@@ -20,23 +20,24 @@ struct sr_key_uploader {
     const struct sr_config_target *config;
     struct sr_target *target;           /* of the backups */
     struct sr_target *separate_target;  /* its subject_keys_url; NULL: it has none */
-    struct sr_subject_keys_name stored; /* was read back last; its text is empty before */
-    uint64_t covered_index;             /* it has the keys of all backups up to this index */
+    struct sr_subject_keys_name stored; /* last read back; its text is initially empty */
+    uint64_t covered_index;             /* covers all backups up to this Raft index */
     bool is_locked;                     /* by the bucket */
     bool probed;
-    bool history_checked; /* for backups that this cluster does not remember */
-    uint32_t seen_epoch;  /* of the last good round */
-    uint64_t
-        due_ns; /* when this member takes on what the cluster waits for; 0: it waits for nothing */
+    bool history_checked; /* for backups that are ahead of this cluster */
+    uint32_t seen_epoch;  /* of the last successful round */
+    uint64_t due_ns;      /* when this member starts a pending upload; 0: none is pending */
 };
 
-/* See that the target has the keys of all that is applied now. If there are subjects, keeper->there
- * names them then. @thorough: read them back in any case, and give newer subjects their rows. Old
- * objects that cannot be removed are no failure. SR_AGAIN, or what the target says. */
+/* Ensures that the target has the keys for everything applied so far. If there are subjects,
+ * uploader->stored then names the object. @thorough: always read it back, and add the rows of newer
+ * subjects. Failing to delete old objects is not an error. Returns SR_AGAIN or the target's
+ * error. */
 int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, struct sr_err *err);
-/* Whether a backup at the log's @index may need newer keys than the last call has seen to. */
+/* Whether a backup at the Raft @index may need newer keys than the last call stored. */
 bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t index);
-/* Do the same if an erasure waits for this target: the leader at once, others if it does not. */
+/* Calls sr_key_uploader_ensure if an erasure is waiting for this target: immediately on the leader,
+ * and after a grace period on other members. */
 void sr_key_uploader_step(struct sr_key_uploader *uploader);
 
 #endif

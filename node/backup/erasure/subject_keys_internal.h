@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One round of a keeper. subject_keys.c puts keys, and subject_keys_sweep.c removes them.
+ * One round of the subject key uploader.
  */
 #ifndef SR_NODE_BACKUP_ERASURE_SUBJECT_KEYS_INTERNAL_H
 #define SR_NODE_BACKUP_ERASURE_SUBJECT_KEYS_INTERNAL_H
@@ -13,7 +13,7 @@ struct round {
     bool thorough;
     bool is_superseded;
     bool is_last;
-    bool is_held; /* the target has another history of this cluster: nothing is removed */
+    bool is_held; /* rollback or clone detected: nothing is deleted */
     Strongroom__ErasureState *erasure_state;
     struct sr_key_holders holders; /* before the target was listed */
     struct sr_backup_secret *secret;
@@ -23,7 +23,7 @@ struct round {
     struct sr_subject_keys_list list;
 };
 
-/* Whether @name is of this cluster, and for the recovery keys of this member. */
+/* Whether @name belongs to this cluster and is encrypted for this member's recovery keys. */
 static inline bool round_owns(const struct round *round, const struct sr_subject_keys_name *name)
 {
     return name->cluster_id == round->desired.cluster_id &&

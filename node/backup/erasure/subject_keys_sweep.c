@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Removes old objects with subjects' keys, if this cluster is sure to have all that they lead to.
+ * Deletes old subject key objects, but only if this cluster is certain to have all keys in them.
  *
- * It is not so for those of a related cluster, which may be the real one while this is a test. Nor
- * is it after all disks were set back: the target then has subjects that this cluster has never
- * heard of. That shows only until the cluster has passed the old numbers. So it leaves a hold
- * there, an object whose name has only zeros, which a person must remove.
+ * That excludes objects of a related cluster, which may be the production cluster while this one is
+ * a test. It also excludes objects after a rollback of all disks, when the target has subjects
+ * unknown to this cluster. A rollback is detectable only until the cluster passes the old index and
+ * revision, so the uploader writes a hold: an object whose name is all zeros, which an operator
+ * must delete.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +18,7 @@
 /* A server may need one pass to hide an object, and another to remove the hidden version. */
 #define PURGE_PASSES_MAX 2
 
-/* ---- Another history ---- */
+/* ---- Rollback detection ---- */
 
 static int track_max_revision(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
@@ -36,7 +37,7 @@ static bool has_reached(const struct round *round, uint64_t index, int64_t revis
     return sr_store_applied_index(store) >= index && sr_store_revision(store) >= revision;
 }
 
-/* This member may only be behind. It has caught up when apply has answered any command of it. */
+/* Waits until this member is up to date, which it is once it has applied a command of its own. */
 static int catch_up(const struct round *round, struct sr_err *err)
 {
     const struct sr_backup_env *env = &round->uploader->context->env;
@@ -47,13 +48,13 @@ static int catch_up(const struct round *round, struct sr_err *err)
     change.renew = &no_op;
     return env->change(env->arg, &change) == SR_API_BACKUP_CLAIM_LOST
                ? SR_OK
-               : sr_err_set(err, SR_AGAIN, "this member is behind");
+               : sr_err_set(err, SR_AGAIN, "this member is lagging");
 }
 
-/* Hold the keys if the target is further than the cluster. @index: the highest in their names. */
+/* Writes a hold if the target is ahead of the cluster. @index: the highest in the object names. */
 static int check_history(struct round *round, uint64_t index, struct sr_err *err)
 {
-    static const char text[] = "The cluster was set back: see docs/operations/erasure.md.\n";
+    static const char text[] = "The cluster was rolled back: see docs/operations/erasure.md.\n";
     struct sr_key_uploader *uploader = round->uploader;
     struct sr_subject_keys_name hold = {.lineage = round->desired.lineage};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
@@ -127,13 +128,14 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
         if (name->cluster_id != round->desired.cluster_id ||
             (is_older(round, name) && name->point.rows > round->uploader->stored.point.rows)) {
             (void)sr_err_set(problem, SR_EXISTS,
-                             "the related cluster %016" PRIx64 " has keys there, too: %s/%s",
+                             "related cluster %016" PRIx64
+                             " also stores keys at this target: %s/%s",
                              name->cluster_id, sr_target_title(target), name->text);
         } else if (proceed && is_older(round, name)) {
             int status = sr_target_remove(target, name->text, &err);
             proceed = status == SR_OK || status == SR_NOT_FOUND;
             if (!proceed) {
-                (void)sr_err_set(problem, status, "old keys stay: %s", err.text);
+                (void)sr_err_set(problem, status, "failed to delete old keys: %s", err.text);
             }
         }
     }
@@ -148,7 +150,7 @@ static int list_versions(struct round *round, struct sr_target *target, struct s
                             sr_target_title(target));
     }
     if (status != SR_OK) {
-        return sr_err_prefix(err, "cannot verify that the old keys are gone");
+        return sr_err_prefix(err, "failed to verify that the old keys are deleted");
     }
     return target == round->key_target ? check_list(round, err) : SR_OK;
 }
@@ -171,9 +173,10 @@ static void purge(struct round *round, struct sr_target *target, struct sr_err *
             return;
         }
         if (pass == PURGE_PASSES_MAX) {
-            status = sr_err_set(&err, SR_EXISTS,
-                                "old keys stay: %s still lists a version in %s after its deletion",
-                                sr_target_title(target), prefix);
+            status = sr_err_set(
+                &err, SR_EXISTS,
+                "failed to delete old keys: %s still lists a version in %s after its deletion",
+                sr_target_title(target), prefix);
         }
     }
     (void)sr_err_set(problem, status, "%s", err.text);
@@ -197,9 +200,9 @@ void round_sweep(struct round *round, struct sr_err *problem)
         remove_older(round, uploader->target, problem);
     }
     if (round->is_held) {
-        (void)sr_err_set(problem, SR_EXISTS,
-                         "the cluster was set back or cloned: %s has keys that it does not know, "
-                         "so it removes none",
-                         sr_target_title(round->key_target));
+        (void)sr_err_set(
+            problem, SR_EXISTS,
+            "the cluster was rolled back or cloned: %s has keys unknown to it, so none are deleted",
+            sr_target_title(round->key_target));
     }
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Enters results of restore tests into the catalogue. The files beside the manifests come from
- * other machines, or from members that could not publish them. A result counts only if the cluster
- * or one of its recovery keys signed it, and if it is about exactly the archive in the catalogue.
+ * Records restore test results in the catalog, and imports result files from the target. Those come
+ * from other machines, or from members that failed to record them. A result is accepted only if the
+ * cluster or one of its recovery keys signed it, and if it refers to exactly the archive in the
+ * catalog.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -35,7 +36,7 @@ bool restore_test_publish(struct restore_test_job *job,
     union {
         const Strongroom__BackupRestoreTest *in;
         Strongroom__BackupRestoreTest *out;
-    } cast = {.in = outcome}; /* protobuf-c has no const, and does not write when it packs */
+    } cast = {.in = outcome}; /* protobuf-c has no const fields, but packing does not modify them */
     const struct sr_restore_tests *tests = job->tests;
     enum sr_api_error error = SR_API_STOPPED;
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
@@ -50,7 +51,7 @@ bool restore_test_publish(struct restore_test_job *job,
     }
     if (error != SR_API_NONE && !atomic_load(&tests->stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_CATALOG], 1);
-        sr_log(SR_LOG_WARN, "backup", "the result of a drill is not taken",
+        sr_log(SR_LOG_WARN, "backup", "failed to record restore test result",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, outcome->sequence,
                sr_api_error_text(error));
     }
@@ -64,7 +65,7 @@ static bool equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
     return a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
 }
 
-/* Whether @result is about @entry, and newer than what is known. */
+/* Whether @result refers to @entry and is newer than the recorded result. */
 static bool is_newer(const struct restore_test_job *job, const Strongroom__BackupEntry *entry,
                      const Strongroom__RestoreTestResult *result)
 {
@@ -93,10 +94,10 @@ static bool import_result(struct restore_test_job *job, const Strongroom__Backup
         return false;
     }
     sr_count(&job->metrics.imported, 1);
-    sr_log(result->success ? SR_LOG_INFO : SR_LOG_ERROR, "backup",
-           "took over the result of a drill",
-           "target=%s sequence=%" PRIu64 " by=\"%s\" good=%s reason=\"%s\"", job->config->name,
-           entry->sequence, result->tester, result->success ? "true" : "false", result->reason);
+    sr_log(result->success ? SR_LOG_INFO : SR_LOG_ERROR, "backup", "restore test result imported",
+           "target=%s sequence=%" PRIu64 " tester=\"%s\" passed=%s reason=\"%s\"",
+           job->config->name, entry->sequence, result->tester, result->success ? "true" : "false",
+           result->reason);
     return true;
 }
 
@@ -118,11 +119,11 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupC
                                  tests->tester_key_count, &result, &err);
     sr_free(data);
     if (status != SR_OK) {
-        /* A result from before a member was removed has an old key, which that member knows. It was
-         * published at that time. */
+        /* A result from before a member was removed is signed with an old key, which that member
+         * knows. It was recorded at the time. */
         bool is_old = !sr_backup_can_decrypt(catalog, entry);
         sr_log(is_old ? SR_LOG_DEBUG : SR_LOG_WARN, "backup",
-               "the result of a drill is not to be believed, ignoring",
+               "failed to verify restore test result; ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
                err.text);
         return false;
@@ -132,7 +133,7 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupC
     return imported;
 }
 
-/* ---- All of a target ---- */
+/* ---- All results of a target ---- */
 
 struct found {
     const char *prefix;
@@ -161,7 +162,7 @@ void restore_test_import_all(struct restore_test_job *job, const Strongroom__Bac
     sr_test_result_name(job->prefix_id, 0, prefix);
     *(strrchr(prefix, '/') + 1) = 0;
     if (sr_target_list(job->target, prefix, each_result, &found, &err) != SR_OK) {
-        return; /* the backup jobs report what is wrong with the target */
+        return; /* the backup jobs report target errors */
     }
     size_t count = found.count < LIST_MAX ? found.count : LIST_MAX;
     for (size_t i = 0; i < count && !atomic_load(&job->tests->stopping); i++) {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs one restore test, and publishes its result:
+ * Runs one restore test and publishes its result:
  *
- *   test (storage/backup/restore/restore_test.h) ──► proof beside the manifest ──► catalogue
- *     └──► could not run: try again later
+ *   test (storage/backup/restore/restore_test.h) ──► signed result at the target ──► catalog
+ *     └──► could not run: retry later
  */
 #include <inttypes.h>
 #include <string.h>
@@ -15,7 +15,7 @@
 
 #define SHIFT_MAX 6
 
-/* ---- Failing ---- */
+/* ---- Failures ---- */
 
 static enum sr_restore_test_reason reason_of(int status)
 {
@@ -38,7 +38,7 @@ static enum sr_restore_test_reason reason_of(int status)
     }
 }
 
-/* Wait before the next attempt, longer each time. */
+/* Delays the next attempt with exponential backoff. */
 static void back_off(struct restore_test_job *job)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
@@ -54,7 +54,7 @@ static void postpone(struct restore_test_job *job, enum sr_restore_test_reason r
 {
     back_off(job);
     sr_count(&job->metrics.failed[reason], 1);
-    sr_log(SR_LOG_WARN, "backup", "a drill could not be made",
+    sr_log(SR_LOG_WARN, "backup", "failed to run restore test; retrying",
            "target=%s sequence=%" PRIu64 " class=%s reason=\"%s\"", job->config->name,
            job->seen_sequence, sr_restore_test_reason_text(reason), text);
 }
@@ -70,7 +70,7 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
         !atomic_load(&job->tests->stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_RESULT_UPLOAD], 1);
-        sr_log(SR_LOG_WARN, "backup", "the result of a drill cannot be put, ignoring",
+        sr_log(SR_LOG_WARN, "backup", "failed to upload restore test result; ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
                err.text);
     }
@@ -85,7 +85,7 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     if (restore_test_publish(job, &outcome)) {
         job->consecutive_failures = 0;
     } else {
-        back_off(job); /* the next attempt reads the proof, if it was stored */
+        back_off(job); /* the next attempt imports the result, if it was uploaded */
     }
 }
 
@@ -95,20 +95,20 @@ static void log_result(struct restore_test_job *job, const struct sr_restore_tes
     sr_count(&job->metrics.fetched_bytes, body->bytes);
     if (body->success) {
         sr_count(&job->metrics.passed, 1);
-        sr_log(SR_LOG_INFO, "backup", "a drill restored a snapshot",
+        sr_log(SR_LOG_INFO, "backup", "restore test passed",
                "target=%s sequence=%" PRIu64 " revision=%" PRId64 " versions=%" PRIu64
                " bytes=%" PRIu64 " duration_ms=%" PRIu64,
                job->config->name, body->sequence, body->revision, result->versions, body->bytes,
                body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0);
     } else {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_BAD], 1);
-        sr_log(SR_LOG_ERROR, "backup", "a snapshot cannot be restored",
+        sr_log(SR_LOG_ERROR, "backup", "restore test failed: backup is not restorable",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, body->sequence,
                body->reason);
     }
 }
 
-/* ---- All of it ---- */
+/* ---- Running ---- */
 
 static int test_backup(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
                        const Strongroom__BackupEntry *entry, struct sr_restore_test_result **ret,
@@ -145,13 +145,14 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
     return status;
 }
 
-/* Whether the target is about to lose an erased key. A test would bring that back to this node. */
+/* Whether an erased key is about to be deleted from the target. A test would copy it back to this
+ * node. */
 static bool is_erasing(const struct restore_test_job *job)
 {
-    Strongroom__ErasureState *catalog = sr_store_erasure(job->tests->options.store);
-    const Strongroom__ErasureTarget *target = sr_erasure_target(catalog, job->config->name);
-    bool erasing = target->destroyed < catalog->erasures && target->error[0] == 0;
-    sr_erasure_free(catalog);
+    Strongroom__ErasureState *erasure = sr_store_erasure(job->tests->options.store);
+    const Strongroom__ErasureTarget *target = sr_erasure_target(erasure, job->config->name);
+    bool erasing = target->destroyed < erasure->erasures && target->error[0] == 0;
+    sr_erasure_free(erasure);
     return erasing;
 }
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Decides which backup to test, when, and whether this member does it. restore_test_run.c runs the
- * test, and restore_test_results.c handles results of others.
+ * test, and restore_test_results.c imports results from other machines.
  *
- *     looking ──the newest full backup is new, and ours──► testing ──good or bad──► published
- *        ▲                                                    │
- *        └─────────────── could not run: later ◄──────────────┘
+ *     polling ──the newest full backup is untested, and ours──► testing ──pass or fail──► published
+ *        ▲                                                         │
+ *        └─────────────── could not run: retry later ◄─────────────┘
  */
 #include "node/backup/restore_test/restore_tests.h"
 
@@ -23,8 +23,8 @@
 #include "storage/encryption/archive_key.h"
 
 #define TICK_MS 500
-/* A multiple of claim_timeout_ms. It is how long the member that made a backup has to begin its
- * test, besides the time that it takes. Results of others are looked for as often. */
+/* As a multiple of claim_timeout: how long the member that made a backup has to start its test, in
+ * addition to the test's duration. Also the polling interval for external results. */
 #define GRACE_FACTOR 10
 
 static uint64_t now_ns(const struct sr_restore_tests *tests)
@@ -37,7 +37,7 @@ static uint64_t timeout_ns(const struct sr_restore_tests *tests)
     return tests->options.config->claim_timeout_ms * UINT64_C(1000000);
 }
 
-/* ---- Is a test due, and ours? ---- */
+/* ---- Scheduling ---- */
 
 static void track_newest(struct restore_test_job *job, const Strongroom__BackupEntry *newest)
 {
@@ -54,9 +54,8 @@ static bool is_ours(const struct restore_test_job *job, const Strongroom__Backup
     return newest->member_id == job->tests->options.member_id;
 }
 
-/* How long to wait until the member that made @newest has tested it. It depends on how long the
- * backup and the last test took. The leader waits longer, and members do not all begin at the same
- * moment. */
+/* How long to wait for the member that made @newest to test it, based on the durations of the
+ * backup and the last test. The leader waits longer, and members are staggered. */
 static uint64_t grace_period_ns(const struct restore_test_job *job,
                                 const Strongroom__BackupCatalog *catalog,
                                 const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
@@ -72,8 +71,8 @@ static uint64_t grace_period_ns(const struct restore_test_job *job,
     return rank == SR_RANK_LEADER ? 2 * grace_ns : grace_ns;
 }
 
-/* Whether enough time has passed since the last test. A test with a time in the future had a wrong
- * clock and does not count. Otherwise there would be none until that time has come. */
+/* Whether enough time has passed since the last test. A test dated in the future had a wrong clock
+ * and is ignored; otherwise no test would run until that date. */
 static bool has_interval_elapsed(const struct restore_test_job *job,
                                  const Strongroom__BackupCatalog *catalog)
 {
@@ -101,8 +100,8 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__BackupC
            now_ns(tests) >= job->not_before_ns && has_interval_elapsed(job, catalog);
 }
 
-/* Whether to look for results of other machines. The member that made the last backup does it
- * often. The others do it now and then, because that member may be gone. */
+/* Whether to poll for results from other machines. The member that made the last backup polls
+ * often. The others poll less often, in case that member is down. */
 static bool are_results_due(const struct restore_test_job *job,
                             const Strongroom__BackupEntry *newest)
 {
@@ -149,7 +148,7 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
 
 /* ---- The thread ---- */
 
-/* Wait for the next round. False: there is none. */
+/* Waits for the next round. Returns false on shutdown. */
 static bool wait_for_tick(struct sr_restore_tests *tests)
 {
     uint64_t until_ns = sr_clock_monotonic_ns() + TICK_MS * UINT64_C(1000000);
@@ -215,7 +214,7 @@ void sr_restore_tests_stop(struct sr_restore_tests *tests)
 static int read_keys(struct sr_restore_tests *tests, struct sr_err *err)
 {
     const struct sr_config_backup *config = tests->options.config;
-    tests->tester_key_count = 1; /* the cluster's key, which the record has */
+    tests->tester_key_count = 1; /* the cluster's key, from the catalog */
     for (unsigned i = 0; i < config->recovery_keys_count; i++) {
         struct sr_recovery_public key;
         int status = sr_recovery_public_read(config->recovery_keys[i], &key, err);
@@ -240,7 +239,7 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
         }
         if (status != SR_OK) {
             sr_target_close(job->target);
-            sr_err_prefix(err, "offsite target %s", job->config->name);
+            sr_err_prefix(err, "backup target %s", job->config->name);
             return status;
         }
         tests->job_count++;

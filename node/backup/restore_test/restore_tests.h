@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The restore tests of a node. Each test downloads a backup, restores it below the data directory,
- * and compares it with its manifest. The result is signed, stored beside the manifest, and entered
- * into the backup catalogue (decision 0022). All of this runs on one thread of low priority.
+ * Runs a node's restore tests. Each test downloads a backup, restores it under the data directory,
+ * and compares it with its manifest. The result is signed, stored at the target, and recorded in
+ * the backup catalog (decision 0022). All of this runs on one low-priority thread.
  *
  * The newest full backup of each target is tested once. The member that made it also tests it; if
  * that takes too long, another member does. If two test the same backup, the later result simply
  * repeats the earlier one.
  *
- * A test that could not run, because the target is away or the disk is full, says nothing about
- * the backup. It is tried again, after longer and longer pauses.
+ * A test that could not run, because the target is unreachable or the disk is full, does not count
+ * as a failure of the backup. It is retried with exponential backoff.
  *
- * Other machines can run tests too (`strongroom drill`) and sign the results with a recovery key.
- * Nodes enter these results into the catalogue, even if they run no tests themselves.
+ * Other machines can also run tests (`strongroom backup test`) and sign the results with a recovery
+ * key. Nodes import these results into the catalog, even if they run no tests themselves.
  */
 #ifndef SR_NODE_BACKUP_RESTORE_TEST_RESTORE_TESTS_H
 #define SR_NODE_BACKUP_RESTORE_TEST_RESTORE_TESTS_H
@@ -30,8 +30,8 @@ struct sr_restore_tests_options {
     struct sr_store *store;
     const char *data_dir;        /* tests use the directory "restore-test" in it */
     uint64_t disk_reserve_bytes; /* to keep free */
-    bool is_successor;           /* at a reload: the work directory may be in use until the start */
-    struct sr_backup_env env;    /* its function `shipped` is not called */
+    bool is_successor;           /* after a reload: the work directory may be in use until start */
+    struct sr_backup_env env;    /* on_full_backup is not called */
 };
 
 /* Read the recovery keys and open the targets without connecting to them. Remove what an earlier
@@ -40,20 +40,20 @@ int sr_restore_tests_open(const struct sr_restore_tests_options *options,
                           struct sr_restore_tests **ret, struct sr_err *err);
 /* Start the thread. Call it once. From now on env may be called. */
 void sr_restore_tests_start(struct sr_restore_tests *tests);
-/* Any thread: there is a new backup, so look at once. NULL is fine, as in the following. */
+/* Thread-safe. Checks for a new backup immediately. This and the following accept NULL. */
 void sr_restore_tests_wake(struct sr_restore_tests *tests);
-/* Stop the thread. A running test is given up and cleaned up. */
+/* Stops the thread. A running test is canceled and cleaned up. */
 void sr_restore_tests_stop(struct sr_restore_tests *tests);
-void sr_restore_tests_free(struct sr_restore_tests *tests); /* stops */
+void sr_restore_tests_free(struct sr_restore_tests *tests); /* also stops the thread */
 
-/* For unit tests, instead of the thread: look once, and test what is due. */
+/* Runs one round. Unit tests call this instead of starting the thread. */
 void sr_restore_tests_step(struct sr_restore_tests *tests);
 
 /* Any thread: add the metrics of the restore tests to @view, which the scheduler has filled. */
 void sr_restore_tests_view(const struct sr_restore_tests *tests,
                            struct sr_backup_scheduler_view *view);
 
-/* After the stop: free all but what views point to. */
+/* After stop: frees everything except what views point to. */
 void sr_restore_tests_retire(struct sr_restore_tests *tests);
 
 #endif

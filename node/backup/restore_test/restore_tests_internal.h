@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the source files of the restore tests share.
+ * Declarations shared by the source files of the restore tests.
  *
- *   restore_tests.c         decides what to test, when, and who does it
+ *   restore_tests.c         decides what to test, when, and on which member
  *   restore_test_run.c      runs a test
- *   restore_test_results.c  enters results into the catalogue
+ *   restore_test_results.c  records results in the catalog
  */
 #ifndef SR_NODE_BACKUP_RESTORE_TEST_RESTORE_TESTS_INTERNAL_H
 #define SR_NODE_BACKUP_RESTORE_TEST_RESTORE_TESTS_INTERNAL_H
@@ -22,10 +22,10 @@ struct restore_test_job {
     const struct sr_config_target *config;
     struct sr_target *target;
     struct sr_target *subject_keys; /* NULL: they are at the target */
-    uint64_t prefix_id;             /* the cluster id in the names there */
+    uint64_t prefix_id;             /* the cluster ID in the object names */
     struct sr_restore_test_metrics metrics;
-    uint64_t seen_sequence; /* the newest snapshot, */
-    uint64_t seen_ns;       /* and since when this node has known it */
+    uint64_t seen_sequence; /* the newest full backup */
+    uint64_t seen_ns;       /* when this node first saw it */
     uint64_t not_before_ns; /* after a failure */
     unsigned consecutive_failures;
     uint64_t results_ns; /* when results were last read; 0: never */
@@ -46,21 +46,21 @@ struct sr_restore_tests {
     bool woken;
 };
 
-/* restore_test_run.c: test @entry, the newest full backup of its target, and publish the result. If
- * the test could not run, @job says when to try again. */
+/* restore_test_run.c: tests @entry, the newest full backup of its target, and publishes the result.
+ * If the test could not run, sets the retry time in @job. */
 void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
                       const Strongroom__BackupEntry *entry);
 
-/* restore_test_results.c: if the target has a result for @entry that is newer than what is known,
- * enter it into the catalogue. Returns whether it did. */
+/* restore_test_results.c: imports the target's result for @entry if it is newer than the recorded
+ * one. Returns whether it did. */
 bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
                          const Strongroom__BackupEntry *entry);
 /* Do this for all full backups of the target that may have a new result. */
 void restore_test_import_all(struct restore_test_job *job,
                              const Strongroom__BackupCatalog *catalog);
 
-/* Propose @outcome until the cluster has decided. False: it was refused, or the outcome is not
- * known. */
+/* Proposes @outcome until it is applied. Returns false if it was rejected or the outcome is
+ * unknown. */
 bool restore_test_publish(struct restore_test_job *job,
                           const Strongroom__BackupRestoreTest *outcome);
 

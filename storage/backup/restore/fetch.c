@@ -2,9 +2,9 @@
  *
  * Downloads one archive, and checks each group of 8 MiB as soon as it is complete.
  *
- *   keep the whole groups that match ──► download the rest ──► compare each group
- *                                               ▲                     │ one differs
- *                                               └──── once more ──────┘
+ *   keep the complete groups that match ──► download the rest ──► compare each group
+ *                                                  ▲                     │ mismatch
+ *                                                  └──── retry once ─────┘
  */
 #include "storage/backup/restore/fetch.h"
 
@@ -30,10 +30,10 @@ struct download {
     struct sr_fetch *fetch;
     const struct sr_manifest *manifest;
     int fd;
-    uint64_t size;        /* that the manifest says */
-    uint64_t offset;      /* end of what is there */
+    uint64_t size;        /* according to the manifest */
+    uint64_t offset;      /* end of the downloaded data */
     EVP_MD_CTX *digest;   /* of the current group */
-    bool differs;         /* the group that has just ended does not match */
+    bool differs;         /* the group just completed does not match */
     size_t retried_group; /* the group that was downloaded again; NO_GROUP: none yet */
     struct sr_write_behind write_behind;
 };
@@ -45,7 +45,7 @@ int sr_fetch_path(const struct sr_fetch *fetch, const struct sr_manifest *manife
 {
     int size = snprintf(ret_path, PATH_MAX, "%s/%s", fetch->dir, manifest->body->object);
     if (size < 0 || size + 8 >= PATH_MAX) {
-        return sr_err_set(err, SR_INVALID, "%s: too long a path", fetch->dir);
+        return sr_err_set(err, SR_INVALID, "%s: path is too long", fetch->dir);
     }
     for (char *at = ret_path + strlen(fetch->dir) + 1; *at != '\0'; at++) {
         *at = (char)(*at == '/' ? '-' : *at);
@@ -86,7 +86,7 @@ static bool group_matches(struct download *download, size_t group)
     return memcmp(sum, download->manifest->body->groups[group].data, SR_ARCHIVE_DIGEST_BYTES) == 0;
 }
 
-/* ---- What is there from before ---- */
+/* ---- Resuming ---- */
 
 static int read_group(struct download *download, uint64_t end, uint8_t *chunk, uint64_t *ret_at,
                       struct sr_err *err)
@@ -97,7 +97,7 @@ static int read_group(struct download *download, uint64_t end, uint8_t *chunk, u
         int64_t got =
             sr_file_pread(download->fd, chunk, left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES, at);
         if (got < 0) {
-            return sr_err_errno(err, SR_IO, (int)-got, "read what is there");
+            return sr_err_errno(err, SR_IO, (int)-got, "read the partial download");
         }
         if (got == 0) {
             break;
@@ -112,11 +112,11 @@ static int read_group(struct download *download, uint64_t end, uint8_t *chunk, u
 static int check_stopping(const struct sr_fetch *fetch, struct sr_err *err)
 {
     return fetch->stopping != NULL && atomic_load(fetch->stopping)
-               ? sr_err_set(err, SR_CLOSED, "it is to stop")
+               ? sr_err_set(err, SR_CLOSED, "canceled")
                : SR_OK;
 }
 
-/* Keep the whole groups at the beginning that match, and cut off the rest. */
+/* Keeps the leading complete groups that match, and truncates the rest. */
 static int keep_groups(struct download *download, struct sr_err *err)
 {
     uint8_t *chunk = sr_alloc(CHUNK_BYTES);
@@ -136,14 +136,14 @@ static int keep_groups(struct download *download, struct sr_err *err)
     }
     sr_free(chunk);
     if (status == SR_OK && ftruncate(download->fd, (off_t)download->offset) != 0) {
-        status = sr_err_errno(err, SR_IO, errno, "cut what does not fit");
+        status = sr_err_errno(err, SR_IO, errno, "truncate the partial download");
     }
     begin_group(download);
     download->fetch->kept_bytes += download->offset;
     return status;
 }
 
-/* ---- What is fetched ---- */
+/* ---- Downloading ---- */
 
 static int write_chunk(struct download *download, const uint8_t *data, size_t size,
                        struct sr_err *err)
@@ -161,7 +161,7 @@ static int write_chunk(struct download *download, const uint8_t *data, size_t si
     if (download->offset == group_end(download, group) && !group_matches(download, group)) {
         download->differs = true;
         download->offset = (uint64_t)group * SR_ARCHIVE_GROUP_BYTES;
-        return sr_err_set(err, SR_CORRUPT, "it differs");
+        return sr_err_set(err, SR_CORRUPT, "digest mismatch");
     }
     return SR_OK;
 }
@@ -202,14 +202,14 @@ static int diagnose_short_object(const struct download *download, struct sr_err 
     }
     return object.size < download->size
                ? sr_manifest_check_object(download->manifest, object.size, none, err)
-               : sr_err_set(err, SR_AGAIN, "%s: it changed while it was fetched", name);
+               : sr_err_set(err, SR_AGAIN, "%s: it changed during the download", name);
 }
 
 static int reject_group(const struct download *download, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT,
-                      "edited: %s has other bytes between %" PRIu64 " and %" PRIu64
-                      " than its manifest says, also when fetched again",
+                      "edited: %s does not match its manifest between bytes %" PRIu64
+                      " and %" PRIu64 ", even after downloading them again",
                       download->manifest->body->object, download->offset,
                       group_end(download, download->retried_group));
 }
@@ -224,7 +224,7 @@ static int rewind_group(struct download *download, struct sr_err *err)
     }
     download->retried_group = group;
     if (ftruncate(download->fd, (off_t)download->offset) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "cut what does not fit");
+        return sr_err_errno(err, SR_IO, errno, "truncate the partial download");
     }
     begin_group(download);
     sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
@@ -245,8 +245,9 @@ static int download_rest(struct download *download, struct sr_err *err)
         status = diagnose_short_object(download, &local);
     }
     if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, status, "truncated: %s is not there, although its manifest is (%s)",
-                          name, local.text);
+        return sr_err_set(err, status,
+                          "truncated: %s is missing, although its manifest exists (%s)", name,
+                          local.text);
     }
     if (status == SR_OK && download->offset < download->size) {
         return sr_manifest_check_object(download->manifest, download->offset, none, err);
@@ -305,7 +306,7 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
     return status;
 }
 
-/* ---- Room ---- */
+/* ---- Disk space ---- */
 
 static uint64_t size_of(const char *path)
 {
@@ -330,7 +331,7 @@ int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const
         needed += present < manifests[i]->body->size ? manifests[i]->body->size - present : 0;
     }
     if (statvfs(fetch->dir, &disk) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "look at the disk of %s", fetch->dir);
+        return sr_err_errno(err, SR_IO, errno, "get the free space of %s", fetch->dir);
     }
     *ret_needed = needed;
     *ret_free = (uint64_t)disk.f_bavail * disk.f_frsize;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Downloads an archive into a directory. An interrupted download continues where it stopped.
+ * Downloads an archive into a directory. An interrupted download resumes where it stopped.
  *
  *   target ──► DIR/NAME.part, its groups of 8 MiB compared with the manifest ──► DIR/NAME
  *
- * Whole groups that an earlier attempt left in DIR/NAME.part are kept if their digests match the
- * manifest. The rest is downloaded. A group that does not match is downloaded once more, because
- * it may have been damaged on the way; after that the archive is refused. Nothing is synced: if a
- * crash loses data, the digests show it.
+ * Complete groups that an earlier attempt left in DIR/NAME.part are kept if their digests match the
+ * manifest. The rest is downloaded. A group that does not match is downloaded once more, because it
+ * may have been corrupted in transit; after that the archive is rejected. Nothing is synced: if a
+ * crash loses data, the digests detect it.
  *
  * Blocks. Use it on one thread at a time.
  */
@@ -25,10 +25,10 @@
 
 struct sr_fetch {
     struct sr_target *target;
-    const char *dir;             /* must exist, and be used by nobody else */
-    bool is_background;          /* others use this disk: write gently (base/write_behind.h) */
+    const char *dir;             /* must exist, and is used exclusively */
+    bool is_background;          /* the disk is shared: pace the writes (base/write_behind.h) */
     const atomic_bool *stopping; /* NULL: never. Set it from any thread: SR_CLOSED, soon */
-    /* Called from time to time: @bytes of the archive of @manifest are there. NULL: not called. */
+    /* Called periodically: @bytes of the archive of @manifest are downloaded. Optional. */
     void (*progress)(void *arg, const struct sr_manifest *manifest, uint64_t bytes);
     void *arg;
     uint64_t fetched_bytes; /* total downloaded */
@@ -40,9 +40,9 @@ struct sr_fetch {
 int sr_fetch_path(const struct sr_fetch *fetch, const struct sr_manifest *manifest,
                   char ret_path[PATH_MAX], struct sr_err *err);
 
-/* Make sure that the archive of @manifest is at sr_fetch_path, complete and checked. SR_CORRUPT:
- * truncated or edited. SR_NOT_FOUND: the target does not have it. SR_NO_SPACE: the directory has no
- * room for it. SR_IO: the directory failed. SR_CLOSED. Any other status comes from the target. */
+/* Ensures that the archive of @manifest is at sr_fetch_path, complete and verified. SR_CORRUPT:
+ * truncated or edited. SR_NOT_FOUND: the target does not have it. SR_NO_SPACE or SR_IO: the local
+ * directory. SR_CLOSED. Any other status comes from the target. */
 int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
                      struct sr_err *err);
 

@@ -14,8 +14,8 @@ struct sr_fetch_all {
     /* The directory and the stop flag for all downloads, and the totals of all. Its target and its
      * progress function are not used. */
     struct sr_fetch *fetch;
-    /* Called from time to time, on any thread, but never on two at once: @completed archives are
-     * complete, and @bytes of all archives are there. NULL: not called. */
+    /* Called periodically, on any thread, but never on two at once: @completed archives are
+     * complete, and @bytes of all archives are there. Optional. */
     void (*progress)(void *arg, size_t completed, uint64_t bytes);
     void *arg;
 };

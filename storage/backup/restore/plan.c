@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Chooses the archives of a restore: the newest full backup within the bound, then the incremental
- * ones that follow each other up to the bound.
+ * Chooses the archives of a restore: the newest full backup within the bound, then consecutive
+ * incremental ones up to the bound.
  *
- *   list ──► full backups ──► choose one ──► incremental backups ──► judge clocks ──► steps
+ *   list ──► full backups ──► choose one ──► incremental backups ──► correct clocks ──► steps
  */
 #include "storage/backup/restore/plan.h"
 
@@ -48,7 +48,7 @@ static int reject_all(const struct sr_planner *planner, struct sr_err *err)
     if (cause->status != SR_OK) {
         return sr_err_set(err, cause->status, "%s", cause->text);
     }
-    return sr_err_set(err, SR_NOT_FOUND, "%s: there is no snapshot of cluster %016" PRIx64,
+    return sr_err_set(err, SR_NOT_FOUND, "%s: there is no full backup of cluster %016" PRIx64,
                       sr_target_title(planner->target), planner->plan->cluster_id);
 }
 
@@ -70,7 +70,7 @@ static int open_full(struct sr_planner *planner, struct sr_err *err)
                            : status;
 }
 
-/* ---- Changes ---- */
+/* ---- Incremental backups ---- */
 
 /* Whether no more archives are needed. With a time bound, the next one may still have changes from
  * the same millisecond. */
@@ -92,7 +92,8 @@ static bool should_read_more(struct sr_planner *planner, const struct sr_manifes
     return planner->past_bound <= LOOK_AHEAD;
 }
 
-/* @manifest is by another signer. If the caller asked for a signer, skip it; otherwise stop. */
+/* Handles a @manifest by an unknown signer: skips it if the caller pinned a signer, or else
+ * stops. */
 static bool handle_unknown_signer(struct sr_planner *planner, struct sr_manifest *manifest)
 {
     bool is_signer_pinned =
@@ -106,9 +107,9 @@ static bool handle_unknown_signer(struct sr_planner *planner, struct sr_manifest
     return false;
 }
 
-/* Take the next incremental manifest. If the last one that is needed is not trusted yet, read on:
- * later trusted manifests may name it. If it stays untrusted, another one that begins before its
- * end may take its place. */
+/* Adds the next incremental manifest. If the last one that is needed is not trusted yet, reading
+ * continues, because later trusted manifests may link to it. If it stays untrusted, another one
+ * that starts before its end may replace it. */
 static bool add_incremental(struct sr_planner *planner, struct sr_manifest *manifest)
 {
     struct sr_plan *plan = planner->plan;
@@ -207,7 +208,7 @@ static void add_step(struct sr_planner *planner, size_t at)
     if (plan->incrementals[at]->body->audit_since > audit_until) {
         sr_plan_warn(plan,
                      "entries of the audit log after %" PRIu64
-                     " are missing: it is restored no further",
+                     " are missing: later ones are not restored",
                      audit_until);
     }
     plan->steps[plan->step_count++] = plan->incrementals[at];
@@ -364,7 +365,7 @@ int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_publi
             snprintf(others + strlen(others), sizeof(others) - strlen(others), " %s", candidate);
         }
         id_text(key->id, own);
-        return sr_err_set(err, SR_KEY, "%s is not sealed for recovery key %s, but for%s",
+        return sr_err_set(err, SR_KEY, "%s is not encrypted for recovery key %s, but for%s",
                           body->object, own, others[0] == '\0' ? " none" : others);
     }
     return SR_OK;

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Plans a restore: it looks at what a target has of a cluster, and chooses the archives that lead
- * to the wanted state.
+ * Plans a restore: lists a cluster's backups at a target, and chooses the archives that lead to the
+ * requested state.
  *
- *   list ──► names ──► manifests, checked and chained ──► one full backup, then incremental ones
+ *   list ──► names ──► manifests, verified and chained ──► one full backup, then incremental ones
  *
  * The newest full backup within the bound is the best start, because every incremental backup that
- * follows an older one also follows the newer one. So all manifests of full backups are read.
- * There are many more incremental backups, and only those after the chosen full one are read.
+ * follows an older one also follows the newer one. So all manifests of full backups are read. There
+ * are many more incremental backups, and only those after the chosen full one are read.
  *
- * All trusted manifests count, even those that the chain of the newest one does not name.
- * Retention may have dropped an archive without being able to remove it, and the target may have
- * had another name. Only the archives of the chosen way have to be readable.
+ * All trusted manifests count, even those outside the chain of the newest one. Retention may have
+ * dropped an archive without being able to delete it, and the target may have had another name.
+ * Only the chosen archives have to be readable.
  *
- * If a manifest is refused, or one is missing between two others, the whole plan fails: people
- * should learn that something is wrong before they restore. With wish.salvage such manifests are
- * left out, and a note says so.
+ * If a manifest is rejected, or one is missing between two others, the plan fails, so that the
+ * operator learns of the problem before restoring. With options.salvage such manifests are skipped
+ * with a warning.
  *
  * Blocks on the target. Use an object on one thread at a time.
  */
@@ -34,13 +34,13 @@
 #define SR_PLAN_CLUSTERS_MAX 64
 #define SR_PLAN_WARNINGS_MAX 64
 
-/* An archive that is known to be damaged. */
+/* An archive that is known to be corrupt. */
 struct sr_plan_exclusion {
     enum sr_archive_kind kind;
     uint64_t sequence;
 };
 
-/* What to restore. Zero or NULL: no wish. Strings are borrowed for the call. */
+/* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. */
 struct sr_restore_options {
     uint64_t cluster_id;       /* which cluster; 0: the only one at the target */
     const char *signed_by;     /* fingerprint of the required signer; manifests of others are
@@ -70,13 +70,13 @@ struct sr_plan {
 
     /* The cluster that was chosen. */
     uint64_t cluster_id;
-    char fingerprint[SR_FINGERPRINT_CHARS + 1]; /* who signed all of it */
+    char fingerprint[SR_FINGERPRINT_CHARS + 1]; /* of the signer */
     struct sr_manifest **full;                  /* full backups, by revision */
     size_t full_count;
     struct sr_manifest **incrementals; /* incremental backups that were read, by revision */
     size_t incremental_count;
     int64_t newest_revision;              /* the last revision that the target has */
-    uint64_t newest_ms;                   /* when it was written; 0: not known */
+    uint64_t newest_ms;                   /* when it was written; 0: unknown */
     char newest_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
 
     /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
@@ -85,31 +85,29 @@ struct sr_plan {
     size_t step_count;
     uint64_t bytes;         /* of all steps */
     int64_t revision;       /* the last one that the steps reach; with a time bound: at most */
-    int64_t until_revision; /* the wish */
+    int64_t until_revision; /* as requested */
     uint64_t until_ms;      /* likewise */
     uint64_t last_until_ms; /* in the last step, stop at this time; 0: use all of it */
 
-    /* Sentences about what is missing, and what was left out and why. */
+    /* Messages about what is missing, and what was skipped and why. */
     char *warnings[SR_PLAN_WARNINGS_MAX];
     size_t warning_count;
-    size_t warnings_dropped; /* this many more had no room */
-    size_t rejected;         /* with salvage: manifests that were refused */
-    size_t unreadable;       /* manifests that the target refuses to return */
+    size_t warnings_dropped; /* beyond SR_PLAN_WARNINGS_MAX */
+    size_t rejected;         /* with salvage: manifests that were rejected */
+    size_t unreadable;       /* manifests that the target denies access to */
     size_t foreign;          /* manifests by other signers, or for other targets */
 };
 
-/* Make a plan for @target. Free @ret with sr_plan_free in any case: after a failure its clusters
- * and notes say what was found.
- * SR_NOT_FOUND: nothing is there, or nothing reaches the bound. SR_INVALID: there are several
- * clusters. SR_CORRUPT, SR_REJECTED, SR_FORMAT: see storage/backup/manifest.h. Any other status
- * comes from the target. */
+/* Makes a plan for @target. Always free @ret with sr_plan_free: after a failure its clusters and
+ * warnings show what was found. SR_NOT_FOUND: there are no backups, or none reaches the bound.
+ * SR_INVALID: there are several clusters. SR_CORRUPT, SR_REJECTED, SR_FORMAT: see
+ * storage/backup/manifest.h. Any other status comes from the target. */
 int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,
                    struct sr_plan **ret, struct sr_err *err);
-/* The same with several connections to one place. Each has a thread and fetches manifests at the
- * same time. */
+/* The same with several connections to one target, which fetch manifests concurrently. */
 int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
                             struct sr_plan **ret, struct sr_err *err);
-void sr_plan_free(struct sr_plan *plan); /* NULL is fine */
+void sr_plan_free(struct sr_plan *plan); /* accepts NULL */
 
 /* The full backup that the plan starts with. */
 const struct sr_manifest *sr_plan_base(const struct sr_plan *plan);
@@ -119,7 +117,7 @@ const struct sr_manifest *sr_plan_last(const struct sr_plan *plan);
  * reached. */
 bool sr_plan_stops_within(const struct sr_plan *plan);
 
-/* The latest time at which the content of an archive was written; 0: not known. */
+/* The latest time at which the content of an archive was written; 0: unknown. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest);
 /* Whether @key decrypts the archive, according to @manifest. */
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Chooses the full backup that a restore starts with: the newest one within the bound. With a time
- * bound it is chosen twice. First by its own time, which says from where on incremental backups are
- * needed. Then by their times, which show whether a clock was wrong (plan_clock.c).
+ * bound it is chosen twice: first by its own time, which determines the incremental backups to
+ * read, and then by their times, which reveal a wrong clock (plan_clock.c).
  */
 #include <inttypes.h>
 
@@ -10,8 +10,8 @@
 #include "base/rfc3339.h"
 #include "storage/backup/restore/plan_internal.h"
 
-/* With a time bound, incremental backups are read from a full one on that is so much older than the
- * one to start with. A clock that is behind by less contradicts them. */
+/* With a time bound, incremental backups are read starting at a full backup this much older than
+ * the base. They then reveal any clock that is behind by less. */
 #define LOOK_BACK_MS UINT64_C(86400000)
 
 #define TEXT                                                                                       \
@@ -33,14 +33,14 @@ static int reject_base(const struct sr_planner *planner, struct sr_err *err)
     const struct sr_restore_options *options = planner->options;
     const struct sr_manifest *oldest = planner->plan->full[0];
     if (options->sequence != 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "snapshot %" PRIu64 " is not there",
+        return sr_err_set(err, SR_NOT_FOUND, "full backup %" PRIu64 " does not exist",
                           options->sequence);
     }
-    return sr_err_set(
-        err, SR_NOT_FOUND,
-        "%s is before the oldest snapshot that is there, which has revision %" PRId64 " of %s",
-        options->revision != 0 ? "that revision" : sr_rfc3339_text(options->time_ms, TEXT),
-        oldest->body->until_revision, sr_rfc3339_text(sr_plan_time(oldest), TEXT));
+    return sr_err_set(err, SR_NOT_FOUND,
+                      "%s is before the oldest full backup, which has revision %" PRId64 " of %s",
+                      options->revision != 0 ? "that revision"
+                                             : sr_rfc3339_text(options->time_ms, TEXT),
+                      oldest->body->until_revision, sr_rfc3339_text(sr_plan_time(oldest), TEXT));
 }
 
 /* @ms: when the content of @base was written, as far as that is known. */
@@ -104,9 +104,9 @@ static bool is_connected(const struct sr_plan *plan, int64_t from, int64_t to)
     return from >= to;
 }
 
-/* A full backup from a slow clock may contain changes from after the bound. Now that the clocks are
- * judged, choose again. If none is certain to be within the bound, take the earliest from which the
- * others can be reached. */
+/* Chooses the base again after the clocks are corrected, because a full backup from a slow clock
+ * may contain changes from after the bound. If none is certain to be within the bound, takes the
+ * earliest from which the others can be reached. */
 void sr_plan_revise_base(struct sr_planner *planner)
 {
     const struct sr_plan *plan = planner->plan;
@@ -131,8 +131,8 @@ void sr_plan_revise_base(struct sr_planner *planner)
     }
     if (earliest != NULL && ms > planner->options->time_ms) {
         sr_plan_warn(planner->plan,
-                     "no snapshot is certain to be from before %s, as clocks ran backwards: this "
-                     "one may have what was written later. To stop exactly, name a revision",
+                     "no full backup is certain to be from before %s, because clocks ran backward: "
+                     "this one may contain later writes. To stop exactly, specify a revision",
                      sr_rfc3339_text(planner->options->time_ms, TEXT));
     }
 }

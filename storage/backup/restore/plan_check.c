@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks that the chosen archives lead to what was wanted, and explains it when they do not.
+ * Checks that the chosen archives reach the requested state, and explains why if they do not.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +17,8 @@
         0                                                                                          \
     }
 
-/* Open the newest trusted incremental manifest, if its name says that it goes beyond @revision. */
+/* Opens the newest trusted incremental manifest, if the revision in its name is beyond
+ * @revision. */
 static int open_newest(struct sr_planner *planner, int64_t revision, struct sr_manifest **ret,
                        struct sr_err *err)
 {
@@ -55,9 +56,9 @@ int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
     return status;
 }
 
-/* Whether @plan has all of a backup that says @time_ms. Then that time is reached, even if others
- * show that the clock was fast: `snapshot status` names it, and does not know of backups whose
- * claim was lost. */
+/* Whether @plan includes all of a backup dated @time_ms. That time then counts as reached, even if
+ * other backups show that the clock was fast, because `backup status` reports it without knowing of
+ * backups whose claim was lost. */
 static bool has_backup_of(const struct sr_plan *plan, uint64_t time_ms)
 {
     for (size_t i = 0; i < plan->full_count; i++) {
@@ -87,8 +88,8 @@ static int check_age(const struct sr_planner *planner, struct sr_err *err)
         return SR_OK;
     }
     return sr_err_set(err, SR_REJECTED,
-                      "stale: all that is there ends at revision %" PRId64 ", and %" PRId64
-                      " is known to have been shipped",
+                      "stale: the backups end at revision %" PRId64 ", and %" PRId64
+                      " is known to have been backed up",
                       plan->newest_revision, known);
 }
 
@@ -104,14 +105,14 @@ static bool is_bridged(const struct sr_plan *plan, struct sr_plan_gap gap)
     return false;
 }
 
-/* The wanted revision or time is inside a gap. */
+/* The requested revision or time is inside a gap. */
 static int reject_bound(const struct sr_plan *plan, struct sr_plan_gap gap, struct sr_err *err)
 {
-    return sr_err_set(err, SR_NOT_FOUND,
-                      "changes between revision %" PRId64 " of %s and revision %" PRId64
-                      " were never shipped, or are gone: restore the one or the other",
-                      gap.after, sr_rfc3339_text(sr_plan_time(sr_plan_last(plan)), TEXT),
-                      gap.until);
+    return sr_err_set(
+        err, SR_NOT_FOUND,
+        "changes between revision %" PRId64 " of %s and revision %" PRId64
+        " were never backed up, or have been deleted: restore one of these two revisions",
+        gap.after, sr_rfc3339_text(sr_plan_time(sr_plan_last(plan)), TEXT), gap.until);
 }
 
 static int check_gap(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)
@@ -133,7 +134,7 @@ static int check_gap(struct sr_planner *planner, struct sr_plan_gap gap, struct 
     }
     sr_plan_warn(plan,
                  "changes between revision %" PRId64 " and revision %" PRId64
-                 " are missing: what is later cannot be put on top",
+                 " are missing: later ones cannot be applied",
                  gap.after, gap.until);
     return SR_OK;
 }
@@ -161,13 +162,13 @@ static int check_bound(struct sr_planner *planner, struct sr_err *err)
     if (options->revision != 0) {
         return sr_err_set(
             err, SR_NOT_FOUND,
-            "revision %" PRId64 " is not there: what is there ends at %" PRId64 " of %s",
+            "revision %" PRId64 " is not available: the backups end at %" PRId64 " of %s",
             options->revision, plan->revision, sr_rfc3339_text(sr_plan_time(last), TEXT));
     }
     if (options->time_ms != 0) {
-        sr_plan_warn(plan, "nothing was shipped between %s and %s: what was written then is lost",
-                     sr_rfc3339_text(sr_plan_time(last), TEXT),
-                     sr_rfc3339_text(options->time_ms, TEXT));
+        sr_plan_warn(
+            plan, "nothing was backed up between %s and %s: writes from that period are lost",
+            sr_rfc3339_text(sr_plan_time(last), TEXT), sr_rfc3339_text(options->time_ms, TEXT));
     }
     return SR_OK;
 }
@@ -182,7 +183,7 @@ int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, str
     if (cause->status == SR_OK || planner->options->salvage || !is_missing || reaches) {
         return status;
     }
-    return sr_err_set(err, cause->status, "%.400s: nothing else makes up for it", cause->text);
+    return sr_err_set(err, cause->status, "%.400s: no other backup can replace it", cause->text);
 }
 
 int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_err *err)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Judges the times in manifests. Each time comes from the clock of the member that made the
- * backup, and that clock may be wrong. Then times run backwards along the chain:
+ * Corrects the times in manifests. Each time comes from the clock of the member that made the
+ * backup. If that clock is wrong, times run backward along the chain:
  *
  *   12:00:00  13:00:10  12:00:20  12:00:30 ...   One clock was fast. That backup was made at
  *                                                12:00:20 at the latest.
@@ -9,8 +9,8 @@
  *                                                and a little more is added to its times, until
  *                                                its clock is set, or another member takes over.
  *
- * The majority decides which of the two it is. In doubt a backup counts as late, because a restore
- * to a point in time must not contain later changes.
+ * The majority of backups decides which case applies. If it is unclear, a backup counts as late,
+ * because a point-in-time restore must not contain later changes.
  */
 #include <inttypes.h>
 
@@ -18,7 +18,7 @@
 #include "base/rfc3339.h"
 #include "storage/backup/restore/plan_internal.h"
 
-/* Synchronised clocks differ by less than this, and marks are no more exact. */
+/* Synchronized clocks differ by less than this, and time markers are no more precise. */
 #define TOLERANCE_MS UINT64_C(2000)
 /* It takes this many times as many later backups to overrule the earlier ones. */
 #define OVERRULE_FACTOR 2
@@ -28,13 +28,13 @@
 
 struct timeline {
     const struct sr_plan *plan;
-    struct sr_plan_timestamp *times; /* for plan->changes, as far as they were judged */
+    struct sr_plan_timestamp *times; /* for plan->incrementals, as far as they are corrected */
     size_t *kept;                    /* those whose times ascend */
     size_t count;
-    uint64_t skew_ms;   /* the clock is this slow, */
-    uint64_t member_id; /* that of this member, which makes the backups */
+    uint64_t skew_ms;   /* how slow the clock of member_id is */
+    uint64_t member_id; /* the member currently making the backups */
     size_t ran_backwards;
-    int64_t revision; /* where they first ran backwards */
+    int64_t revision; /* where times first ran backward */
 };
 
 static bool is_before(uint64_t ms, uint64_t other_ms)
@@ -84,7 +84,7 @@ static bool were_ahead(struct timeline *timeline, size_t at, uint64_t ms)
     return true;
 }
 
-/* How slow the clock of the backup at @at is, when it says @ms. */
+/* Estimates how slow the clock is of the backup at @at, which is dated @ms. */
 static uint64_t estimate_skew(const struct timeline *timeline, size_t at, uint64_t ms)
 {
     const struct sr_plan *plan = timeline->plan;
@@ -105,7 +105,7 @@ static uint64_t estimate_skew(const struct timeline *timeline, size_t at, uint64
 }
 
 /* Whether this backup comes from a claim that another member took over. It goes no further than the
- * one before it, so its time says nothing. */
+ * previous one, so its time is meaningless. */
 static bool is_repeated(const struct timeline *timeline, size_t at)
 {
     struct sr_manifest *const *incrementals = timeline->plan->incrementals;
@@ -160,8 +160,8 @@ void sr_plan_correct_clocks(struct sr_planner *planner)
     bound_dropped_times(&timeline);
     if (timeline.ran_backwards > 0) {
         sr_plan_warn(plan,
-                     "clocks ran backwards, first at revision %" PRId64
-                     ": times are bounded by those around them. To stop exactly, name a revision",
+                     "clocks ran backward, first at revision %" PRId64
+                     ": times are bounded by their neighbors. To stop exactly, specify a revision",
                      timeline.revision);
     }
     planner->times = timeline.times;

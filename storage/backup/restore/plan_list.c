@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists a target. The names alone say cluster, kind, sequence and revision. The second part checks
- * that the manifests behind the names form chains.
+ * Lists a target, whose object names give the cluster, kind, sequence, and revision. Also checks
+ * that the manifests form chains.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -102,16 +102,15 @@ static int choose_cluster(struct sr_planner *planner, struct sr_err *err)
     struct sr_plan *plan = planner->plan;
     const char *title = sr_target_title(planner->target);
     if (plan->cluster_count == 0 && options->cluster_id != 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "%s: there is nothing of cluster %016" PRIx64, title,
-                          options->cluster_id);
+        return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups of cluster %016" PRIx64,
+                          title, options->cluster_id);
     }
     if (plan->cluster_count == 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "%s: there is nothing that a cluster has shipped",
-                          title);
+        return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups", title);
     }
     if (plan->cluster_count > 1) {
-        return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: say which one is meant",
-                          title, plan->cluster_count);
+        return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: specify which one", title,
+                          plan->cluster_count);
     }
     plan->cluster_id = plan->clusters[0].id;
     return SR_OK;
@@ -152,11 +151,10 @@ void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,
 {
     if (chain->missing > 0) {
         sr_plan_warn(plan,
-                     "%zu of %s %s named by the newest one %s not there any more, the newest of "
-                     "them %" PRIu64 ": pruned since, or taken away",
-                     chain->missing, kind == SR_ARCHIVE_FULL ? "snapshot" : "changes",
-                     chain->missing == 1 ? "that is" : "that are",
-                     chain->missing == 1 ? "is" : "are", chain->missing_sequence);
+                     "%s backups that the newest one links to were pruned or deleted: %zu, up to "
+                     "sequence %" PRIu64,
+                     kind == SR_ARCHIVE_FULL ? "full" : "incremental", chain->missing,
+                     chain->missing_sequence);
     }
 }
 
@@ -212,7 +210,7 @@ int sr_plan_chain(struct sr_planner *planner, struct sr_manifest **list, size_t 
     struct sr_err local = {0};
     int status = sr_plan_check_chains(list, count, &chain, &local);
     if (status == SR_CORRUPT && planner->options->salvage) {
-        sr_plan_warn(planner->plan, "%s: each of them is taken for itself", local.text);
+        sr_plan_warn(planner->plan, "%s: each manifest is used on its own", local.text);
         return SR_OK;
     }
     if (status != SR_OK) {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Fetches and opens the manifests of a plan. They are fetched in batches, on several threads, and
- * then judged one after the other:
+ * then validated in order:
  *
- *   names ──► a batch, fetched on all targets ──► each, in order: refused, left out, or taken
+ *   names ──► a batch, fetched concurrently ──► each, in order: rejected, skipped, or accepted
  *
- * A failed download ends the batch, but is reported only when it is the turn of that manifest. If
- * an earlier one is refused, that is reported instead. So the result is the same as if they were
- * fetched one by one.
+ * A failed download stops the batch, but is reported only when validation reaches that manifest. If
+ * an earlier one is rejected, that is reported instead. The result is therefore the same as if they
+ * were fetched one by one.
  */
 #include <stdatomic.h>
 
@@ -25,7 +25,7 @@
 
 /* The result of one download. */
 struct fetched {
-    bool is_done; /* false: it was left out, or there was no room */
+    bool is_done; /* false: it was skipped, or the batch was full */
     int status;
     struct sr_err err;
     uint8_t *data;
@@ -71,7 +71,7 @@ static void name_of(const struct sr_object_parts *parts, char out[SR_OBJECT_NAME
                    SR_OBJECT_MANIFEST, out);
 }
 
-/* ---- One ---- */
+/* ---- One manifest ---- */
 
 static void fetch_manifest(struct sr_target *target, const struct sr_object_parts *parts,
                            struct fetched *fetched)
@@ -109,7 +109,7 @@ static int open_fetched(struct sr_planner *planner, const struct sr_object_parts
     planner->plan->foreign++;
     if (planner->foreign.status == SR_OK) {
         planner->foreign = *err;
-        sr_plan_warn(planner->plan, "passed over, as all of its kind: %s", err->text);
+        sr_plan_warn(planner->plan, "skipped, with all others like it: %s", err->text);
     }
     return SR_OK;
 }
@@ -143,14 +143,15 @@ static int validate_manifest(struct sr_planner *planner, const struct sr_object_
         return skip_unreadable(planner, parts, &fetched->err);
     }
     if (status == SR_LIMIT) {
-        status = sr_err_set(&local, SR_CORRUPT, "manifest %s: edited: it is larger than any", name);
-    } else if (status != SR_OK) { /* the server failed, which says nothing about the manifest */
+        status = sr_err_set(&local, SR_CORRUPT, "manifest %s: edited: it exceeds the maximum size",
+                            name);
+    } else if (status != SR_OK) { /* a server error, not a fault of the manifest */
         return sr_err_set(err, status, "%s", fetched->err.text);
     } else {
         status = open_fetched(planner, parts, name, fetched, ret, &local);
     }
     if (planner->options->salvage && is_rejection(status)) {
-        sr_plan_warn(planner->plan, "left out: %s", local.text);
+        sr_plan_warn(planner->plan, "skipped: %s", local.text);
         planner->plan->rejected++;
         return SR_OK;
     }
@@ -164,7 +165,7 @@ static int open_one(struct sr_planner *planner, const struct sr_object_parts *pa
     if (is_excluded(planner->options, parts)) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
         name_of(parts, name);
-        sr_plan_warn(planner->plan, "left out: what belongs to %s is damaged", name);
+        sr_plan_warn(planner->plan, "skipped: the backup of %s is corrupt", name);
         return SR_OK;
     }
     if (!fetched->is_done) {
@@ -183,9 +184,9 @@ int sr_plan_open(struct sr_planner *planner, const struct sr_object_parts *parts
     return open_one(planner, parts, &fetched, ret, err);
 }
 
-/* ---- Many ---- */
+/* ---- Batches ---- */
 
-/* Runs on several threads. A failure that ends the plan stops further downloads. */
+/* Runs on several threads. An error that fails the plan stops further downloads. */
 static int fetch_ahead(void *arg, struct sr_target *target, size_t index, struct sr_err *err)
 {
     struct batch *batch = arg;

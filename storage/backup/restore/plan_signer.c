@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who is believed (decision 0041).
+ * Decides which manifests are trusted (decision 0041).
  *
- * One key signs for a cluster, until a member is removed, which has it: then another one follows.
- * What the former one signed is believed from then on where the chain of digests leads to it, and
- * nowhere else, as who was removed can still sign with it:
+ * One key signs for a cluster until it is rotated, as it is when a member that knows it is removed.
+ * That member can still sign with the retired key, so a manifest signed with it is trusted only if
+ * a chain of digests leads to it from a trusted one:
  *
- *   the signer ──► what it signed ──names──► what is just so, whoever signed it ──names──► ...
+ *   the signer ──► its manifests ──link──► older manifests, by any signer ──link──► ...
  *
- * The signer is who was asked for. Otherwise it is the last one of a line of keys of which each has
- * signed the next; who is in no line with the others makes it a question that only people answer.
+ * The signer is the key that the caller pinned. Otherwise it is the last key of the rotation chain,
+ * in which each key has signed the next. If some key is outside that chain, the operator must
+ * choose.
  */
 #include <string.h>
 
@@ -22,7 +23,7 @@ struct known_key {
     enum sr_plan_signer by;
 };
 
-/* Of changes that are read only for what they name. */
+/* An incremental manifest that is read only for its link. */
 struct chain_link {
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     uint8_t previous[SR_MANIFEST_HASH_BYTES];
@@ -71,7 +72,8 @@ static void add_key(struct sr_planner *planner, const uint8_t key[SR_SIGNING_BYT
     }
 }
 
-/* Who signed @manifest, which is now the last of the line, and those before it, as @by. */
+/* Adds the signer of @manifest as the trusted last key of the chain, and its predecessors as
+ * @by. */
 static void add_key_chain(struct sr_planner *planner, const struct sr_manifest *manifest,
                           enum sr_plan_signer by)
 {
@@ -83,7 +85,7 @@ static void add_key_chain(struct sr_planner *planner, const struct sr_manifest *
     }
 }
 
-/* The newest by who was asked for; NULL: there is none. */
+/* The newest manifest by the pinned signer; NULL: there is none. */
 static const struct sr_manifest *find_pinned(const struct sr_restore_options *options,
                                              struct sr_manifest *const *list, size_t count)
 {
@@ -93,7 +95,7 @@ static const struct sr_manifest *find_pinned(const struct sr_restore_options *op
     return count > 0 ? list[count - 1] : NULL;
 }
 
-/* The newest by the last key in line. */
+/* The newest manifest by the last key of the rotation chain. */
 static const struct sr_manifest *find_last(struct sr_manifest *const *list, size_t count)
 {
     const struct sr_manifest *last = list[0];
@@ -114,12 +116,12 @@ static int reject_two_signers(const struct sr_manifest *candidate,
     sr_fingerprint(candidate->public_key, by);
     sr_fingerprint(key, other);
     return sr_err_set(err, SR_REJECTED,
-                      "foreign: %s and others are signed by different keys, %s and %s: --signed-by "
-                      "says which one is meant",
+                      "foreign: %s and others are signed by different keys, %s and %s: choose one "
+                      "with --signed-by",
                       candidate->body->object, by, other);
 }
 
-/* Whether all others are followed by @signer. */
+/* Checks that all other signers precede @signer in its rotation chain. */
 static int check_key_chain(const struct sr_manifest *signer, struct sr_manifest *const *list,
                            size_t count, struct sr_err *err)
 {
@@ -144,15 +146,15 @@ int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const 
                                            ? find_pinned(options, list, count)
                                            : find_last(list, count);
     if (signer == NULL) {
-        return SR_OK; /* all are by strangers */
+        return SR_OK; /* all signers are unknown */
     }
     add_key_chain(planner, signer, SR_PLAN_SIGNER_RETIRED);
     sr_fingerprint(signer->public_key, planner->plan->fingerprint);
     return is_signer_pinned(options) ? SR_OK : check_key_chain(signer, list, count, err);
 }
 
-/* A key that has signed changes, and no snapshot that is there: the last one in line vouches for
- * it. Who has asked for that one has not asked for this one. */
+/* Accepts a key that has signed incremental backups but no stored full one, if the last key of the
+ * chain has signed it. A pinned signer does not extend to its successors. */
 static bool accept_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
@@ -163,7 +165,9 @@ static bool accept_successor(struct sr_planner *planner, const struct sr_manifes
     add_key_chain(planner, manifest, SR_PLAN_SIGNER_TRUSTED);
     sr_fingerprint(manifest->public_key, by);
     sr_plan_warn(planner->plan,
-                 "since a key rotation, %s signs: there are changes by it, and no snapshot", by);
+                 "the signer has been %s since a key rotation: it has signed incremental backups, "
+                 "but no full one",
+                 by);
     return true;
 }
 
@@ -181,7 +185,7 @@ int sr_plan_reject_unknown_signer(const struct sr_planner *planner,
     return reject_two_signers(manifest, planner->last_key, err);
 }
 
-/* ---- Passing over ---- */
+/* ---- Skipping ---- */
 
 static int explain_skip(const struct sr_planner *planner, const struct sr_manifest *manifest,
                         struct sr_err *err)
@@ -193,11 +197,10 @@ static int explain_skip(const struct sr_planner *planner, const struct sr_manife
     char expected[SR_FINGERPRINT_CHARS + 1] = "";
     sr_fingerprint(manifest->public_key, by);
     if (known != NULL && known->by == SR_PLAN_SIGNER_RETIRED) {
-        return sr_err_set(
-            err, SR_REJECTED,
-            "%s: foreign: it is signed by %s, which a removed member has, and nothing "
-            "that was signed since leads to it",
-            object, by);
+        return sr_err_set(err, SR_REJECTED,
+                          "%s: foreign: it is signed by %s, which a removed member has, and no "
+                          "manifest signed since links to it",
+                          object, by);
     }
     if (options->public_key != NULL) {
         sr_fingerprint(options->public_key, expected);
@@ -206,7 +209,7 @@ static int explain_skip(const struct sr_planner *planner, const struct sr_manife
                       options->signed_by != NULL ? options->signed_by : expected);
 }
 
-/* Who has an old fingerprint on paper gets what a removed member could have made. */
+/* Warns if the pinned key is retired, because a removed member could have forged its backups. */
 static void warn_of_successor(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
@@ -216,11 +219,11 @@ static void warn_of_successor(struct sr_planner *planner, const struct sr_manife
     }
     planner->has_successor = true;
     sr_fingerprint(manifest->public_key, by);
-    sr_plan_warn(
-        planner->plan,
-        "WHAT WAS ASKED FOR IS OLD: that key was rotated, and a removed member may still have it; "
-        "%s signs since. Compare this one with what the cluster said, and ask for it",
-        by);
+    sr_plan_warn(planner->plan,
+                 "THE REQUESTED SIGNER IS RETIRED: that key was rotated, and a removed member may "
+                 "still have it; the new signer is %s. Compare it with the fingerprint that the "
+                 "cluster reported, and specify it instead",
+                 by);
 }
 
 void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
@@ -229,14 +232,14 @@ void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
     (void)explain_skip(planner, manifest, &cause);
     if (planner->foreign.status == SR_OK) {
         planner->foreign = cause;
-        sr_plan_warn(planner->plan, "passed over, as all of its kind: %s", cause.text);
+        sr_plan_warn(planner->plan, "skipped, with all others like it: %s", cause.text);
     }
     warn_of_successor(planner, manifest);
     planner->plan->foreign++;
     sr_manifest_free(manifest);
 }
 
-/* ---- What is named ---- */
+/* ---- References ---- */
 
 /* The digests are sorted. *ret_at is the offset where @sha256 is, or where it belongs. */
 static bool find_reference(const struct sr_planner *planner,
@@ -270,8 +273,8 @@ static void add_reference(struct sr_planner *planner, const uint8_t *sha256)
     }
 }
 
-/* Backups under another name of the target have sequences of their own, and may be anywhere in the
- * list. So they are named before any is judged. */
+/* Backups under another name of the target have their own sequences, and may be anywhere in the
+ * list. So references to them are added before any manifest is validated. */
 static void reference_renamed(struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     const Strongroom__Manifest *body = manifest->body;
@@ -295,7 +298,8 @@ static void reference_all(struct sr_planner *planner, const Strongroom__Manifest
     }
 }
 
-/* Whether it was named. Nobody names it once more: newer ones have been looked at before. */
+/* Removes a reference, and returns whether it existed. It cannot be added again, because newer
+ * manifests are processed first. */
 static bool remove_reference(struct sr_planner *planner,
                              const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
 {
@@ -342,7 +346,7 @@ size_t sr_plan_filter_trusted(struct sr_planner *planner, struct sr_manifest **l
     return kept;
 }
 
-/* ---- Changes behind the bound ---- */
+/* ---- Incremental backups beyond the bound ---- */
 
 bool sr_plan_add_link(struct sr_planner *planner, struct sr_manifest *manifest)
 {

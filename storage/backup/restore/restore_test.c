@@ -2,9 +2,9 @@
  *
  * Runs one restore test, step by step.
  *
- *   plan ──► room? ──► fetch ──► stage, read back, compare ──► a signed result
- *     └────────┴─────────┴─────────┴──► a failure: the backup is to blame: a bad result
- *                                                  the target or this machine is: an error
+ *   plan ──► space? ──► fetch ──► stage, read back, compare ──► a signed result
+ *     └────────┴──────────┴─────────┴──► a failure caused by the backup: a failed result
+ *                                        by the target or this machine: an error
  */
 #include "storage/backup/restore/restore_test.h"
 
@@ -42,7 +42,7 @@ static uint64_t wall_ms(const struct test_run *test_run)
     return test_run->options->wall_ms(test_run->options->arg);
 }
 
-/* ---- Which archive ---- */
+/* ---- Identifying the archive ---- */
 
 static void set_bytes(ProtobufCBinaryData *out, uint8_t *copy, const void *data, size_t size)
 {
@@ -90,7 +90,7 @@ static int plan_once(struct test_run *test_run, struct sr_err *err)
                                               .public_key = options->public_key,
                                               .target = options->target_name,
                                               .sequence = options->sequence};
-    report_progress(test_run, "looking at what is there", 0, 0);
+    report_progress(test_run, "listing backups", 0, 0);
     sr_plan_free(test_run->plan);
     test_run->plan = NULL;
     return sr_plan_create(options->target, &plan_options, &test_run->plan, err);
@@ -103,8 +103,8 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
     if (options->sequence != 0 &&
         memcmp(base->sha256, options->manifest_sha256, SR_MANIFEST_HASH_BYTES) != 0) {
         return sr_err_set(err, SR_REJECTED,
-                          "swapped: the manifest of snapshot %" PRIu64
-                          " is not the one that was put there",
+                          "swapped: the manifest of full backup %" PRIu64
+                          " is not the one that was uploaded",
                           options->sequence);
     }
     sr_check(base->body->archive_id.len == SR_ARCHIVE_ID_BYTES);
@@ -134,9 +134,10 @@ static int make_plan(struct test_run *test_run, struct sr_err *err)
 
 static void on_fetch(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
 {
-    report_progress(
-        arg, manifest->body->kind == SR_ARCHIVE_FULL ? "fetching the snapshot" : "fetching changes",
-        bytes, manifest->body->size);
+    report_progress(arg,
+                    manifest->body->kind == SR_ARCHIVE_FULL ? "fetching the full backup"
+                                                            : "fetching incremental backups",
+                    bytes, manifest->body->size);
 }
 
 static int fetch_archives(struct test_run *test_run, struct sr_err *err)
@@ -153,8 +154,9 @@ static int fetch_archives(struct test_run *test_run, struct sr_err *err)
 static void on_stage(void *arg, size_t number, uint64_t bytes)
 {
     const struct test_run *test_run = arg;
-    report_progress(arg, number == 0 ? "restoring the snapshot" : "restoring changes", bytes,
-                    test_run->plan->steps[number]->body->size);
+    report_progress(arg,
+                    number == 0 ? "restoring the full backup" : "restoring incremental backups",
+                    bytes, test_run->plan->steps[number]->body->size);
 }
 
 static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct sr_err *err)
@@ -202,7 +204,7 @@ static int restore(struct test_run *test_run, struct sr_err *err)
 
 /* ---- The result ---- */
 
-/* Whether @status is the fault of the backup. Otherwise @err says what is wrong. */
+/* Whether @status is the fault of the backup. Otherwise @err has the cause. */
 static bool is_backup_fault(const struct test_run *test_run, int status, struct sr_err *err)
 {
     struct sr_err other = {0};
@@ -213,7 +215,7 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
     if (!is_fault || !test_run->is_known || is_stopped(test_run)) {
         return false;
     }
-    /* A target that is gone, or refuses us, gives the same statuses. So probe it. */
+    /* A target that is missing or denies access gives the same statuses, so probe it. */
     struct sr_target *key_target = test_run->options->subjects.target;
     if (sr_target_probe(test_run->options->target, false, &other) != SR_OK ||
         (key_target != NULL && sr_target_probe(key_target, false, &other) != SR_OK)) {
@@ -223,7 +225,7 @@ static bool is_backup_fault(const struct test_run *test_run, int status, struct 
     return true;
 }
 
-/* Make @text valid for a proof: short, whole characters, no control characters. */
+/* Sets the reason to @text, truncated at a character boundary and without control characters. */
 static void set_reason(struct sr_restore_test_result *result, const char *text)
 {
     size_t size = strnlen(text, SR_MANIFEST_TEXT_CHARS_MAX + 1);
@@ -251,7 +253,7 @@ static int finish_test(struct test_run *test_run, int status, struct sr_err *err
     }
     uint64_t now_ms = wall_ms(test_run);
     result->body.bytes = test_run->fetch.fetched_bytes;
-    /* If the clock was set back meanwhile, the duration is unknown. */
+    /* If the clock moved backward, the duration is unknown. */
     result->body.finished_ms = now_ms > result->body.started_ms ? now_ms : result->body.started_ms;
     return sr_test_result_sign(&result->body, test_run->options->signing_seed, &result->file, err);
 }

@@ -21,12 +21,12 @@ struct test_run {
     struct sr_keyring *keyring;
     uint64_t cluster_id; /* of the scratch state */
     uint64_t member_id;
-    bool is_known; /* we know which archive the result is about */
+    bool is_known; /* the result identifies its archive */
 };
 
 /* ---- restore_test_workdir.c ---- */
 
-/* Check that the disk has room for the archives of the plan and their state. */
+/* Checks that the disk has space for the archives of the plan and their state. */
 int sr_restore_test_check_space(struct test_run *test_run, struct sr_err *err);
 /* Make the directories and the keyring of @test_run. */
 int sr_restore_test_make_workdir(struct test_run *test_run, struct sr_err *err);

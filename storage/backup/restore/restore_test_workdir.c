@@ -30,8 +30,8 @@ int sr_restore_test_check_space(struct test_run *test_run, struct sr_err *err)
     needed_bytes += options->disk_reserve_bytes;
     if (status == SR_OK && free_bytes < needed_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
-                          "%" PRIu64 " MiB are free for %s, and a drill takes %" PRIu64
-                          " MiB with what is to stay free",
+                          "%" PRIu64 " MiB are free for %s, but a restore test needs %" PRIu64
+                          " MiB, including the reserve",
                           free_bytes >> 20, options->work, needed_bytes >> 20);
     }
     return status;
@@ -41,7 +41,7 @@ static int make_dir(const char *path, struct sr_err *err)
 {
     return mkdir(path, S_IRWXU) == 0 || errno == EEXIST
                ? SR_OK
-               : sr_err_errno(err, SR_IO, errno, "make %s", path);
+               : sr_err_errno(err, SR_IO, errno, "create %s", path);
 }
 
 static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
@@ -51,8 +51,8 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
                : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
 }
 
-/* Encrypt the restored state with new keys. They exist only in memory and below @work, wrapped by a
- * key that is forgotten at once. */
+/* Creates new keys to encrypt the restored state. They exist only in memory and under @work,
+ * wrapped by a key that is wiped immediately. */
 static int make_keyring(struct test_run *test_run, struct sr_err *err)
 {
     uint8_t master_key[SR_KEY_BYTES];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Restores the archives of a plan one after the other. Header and totals of each are compared with
- * its signed manifest, and the state at the end with the last manifest.
+ * Restores the archives of a plan in order. The header and totals of each are compared with its
+ * signed manifest, and the final state with the last manifest.
  */
 #include "storage/backup/restore/stage.h"
 
@@ -31,7 +31,7 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
     const struct sr_stage *stage = staging->stage;
     ssize_t got = 0;
     if (stage->stopping != NULL && atomic_load(stage->stopping)) {
-        return sr_err_set(err, SR_CLOSED, "it is to stop");
+        return sr_err_set(err, SR_CLOSED, "canceled");
     }
     do {
         got = read(staging->fd, data, size);
@@ -101,9 +101,9 @@ static int put_step(struct staging *staging, struct sr_err *err)
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", manifest->body->object);
 }
 
-/* ---- What came of it ---- */
+/* ---- Verifying the result ---- */
 
-/* At the end of a whole archive, revision and state hash must be those of its manifest. */
+/* At the end of an entire archive, the revision and state hash must match its manifest. */
 static int compare_hash(const struct staging *staging, struct sr_stage_result *result,
                         struct sr_err *err)
 {
@@ -118,15 +118,15 @@ static int compare_hash(const struct staging *staging, struct sr_stage_result *r
     }
     if (staged->revision != body->until_revision) {
         return sr_err_set(err, SR_CORRUPT,
-                          "revision %" PRId64 " was reached, and the manifest %s says %" PRId64,
+                          "revision %" PRId64
+                          " was reached, but the manifest of %s records %" PRId64,
                           staged->revision, body->object, body->until_revision);
     }
     if (body->state_hash.len != sizeof(staged->state_hash) || !staged->state_hash_is_original) {
         return SR_OK;
     }
     if (memcmp(staged->state_hash, staging->info.state_hash, sizeof(staged->state_hash)) != 0) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "the state hash is another one than the manifest of %s says",
+        return sr_err_set(err, SR_CORRUPT, "the state hash does not match the manifest of %s",
                           body->object);
     }
     result->state_hash_is_verified = true;

@@ -29,11 +29,11 @@ struct sr_stage {
                                             * called */
     const struct sr_archive_keyring *keys; /* recovery_private, or the cluster's secret */
     struct sr_subject_source subjects;     /* without a target: that of @fetch */
-    /* The caller sets writer, configuration, record, revision_bump and mark_compacted. The old
-     * cluster's id and the bounds come from the plan. */
+    /* The caller sets writer, configuration, membership, revision_bump, and mark_compacted. The old
+     * cluster's ID and the bounds come from the plan. */
     struct sr_staged_options staged;
     const atomic_bool *stopping; /* NULL: never */
-    /* Called from time to time: @bytes of step @number (from 0) are staged. NULL: not called. */
+    /* Called periodically: @bytes of step @number (from 0) are staged. Optional. */
     void (*progress)(void *arg, size_t number, uint64_t bytes);
     void *arg;
 };
@@ -43,15 +43,13 @@ struct sr_stage_result {
     /* The restored state has the hash that the last manifest names. False: the plan stops inside
      * its last archive, or the manifest has no hash. A different hash is a failure. */
     bool state_hash_is_verified;
-    uint8_t keyed_state[32]; /* if proven: as in that manifest. Unlike the plain hash, it may be
-                                shown */
+    uint8_t keyed_state[32]; /* if verified: as in that manifest; safe to display */
 };
 
-/* Run the restore. The directory is worthless unless this returns SR_OK.
- * SR_KEY: the keys do not decrypt an archive. SR_REJECTED: an archive is swapped, or does not
- * follow the one before. SR_CORRUPT: an archive, or the restored state, does not match the
- * manifests. SR_NOT_FOUND: the wanted time is before everything that is there. SR_NO_SPACE, SR_IO,
- * SR_CLOSED. */
+/* Runs the restore. The directory is invalid unless this returns SR_OK. SR_KEY: the keys do not
+ * decrypt an archive. SR_REJECTED: an archive is swapped, or does not follow the previous one.
+ * SR_CORRUPT: an archive, or the restored state, does not match the manifests. SR_NOT_FOUND: the
+ * requested time is before all backups. SR_NO_SPACE, SR_IO, SR_CLOSED. */
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err);
 
 #endif

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds a state from backups. A snapshot writer takes the full backup, and incremental ones
- * continue in the memtable of its store. Applied index stays 0 until finish, so nobody takes the
- * remains of a failure for a state.
+ * Builds a state from backups. A snapshot writer stores the full backup, and incremental ones
+ * continue in the memtable of its store. The applied index stays 0 until finish, so the remains of
+ * a failure are never mistaken for a state.
  *
- * While the state is finished, a pin keeps versions that the new compact revision supersedes. So
- * everything that was put can be read back and compared. The node that installs the directory
+ * During finish, a pin keeps the versions that the new compact revision supersedes, so that
+ * everything that was written can be read back and compared. The node that installs the directory
  * compacts it.
  */
 #include "storage/backup/restore/staging.h"
@@ -28,12 +28,12 @@ static int check_options(const struct sr_staged_options *options, struct sr_err 
 {
     if (options->configuration.size == 0 ||
         options->configuration.size > SR_CONFIGURATION_BYTES_MAX) {
-        return sr_err_set(err, SR_INVALID, "a configuration of %zu bytes",
+        return sr_err_set(err, SR_INVALID, "invalid configuration of %zu bytes",
                           options->configuration.size);
     }
     if (options->until_revision < 0 || options->revision_bump < 0 ||
         options->revision_bump > INT64_MAX / 2) {
-        return sr_err_set(err, SR_INVALID, "a revision that cannot be");
+        return sr_err_set(err, SR_INVALID, "invalid revision");
     }
     return SR_OK;
 }
@@ -123,31 +123,31 @@ static int check_continuity(const struct sr_staged *staged, const struct sr_arch
     int64_t reached = staged->state.revision;
 
     if (header->cluster_id != staged->options.from_cluster_id) {
-        return sr_err_set(err, SR_REJECTED, "it is of cluster %016llx, not of %016llx",
+        return sr_err_set(err, SR_REJECTED, "it belongs to cluster %016llx, not to %016llx",
                           (unsigned long long)header->cluster_id,
                           (unsigned long long)staged->options.from_cluster_id);
     }
     if (staged->phase != SR_STAGED_EMPTY && staged->phase != SR_STAGED_READY) {
-        return sr_err_set(err, SR_REJECTED, "the archive before it is not whole");
+        return sr_err_set(err, SR_REJECTED, "the previous archive is incomplete");
     }
     if (full != (staged->phase == SR_STAGED_EMPTY)) {
         return sr_err_set(err, SR_REJECTED,
-                          full ? "there is a full archive already"
-                               : "changes need a full archive before them");
+                          full ? "a full backup is already staged"
+                               : "an incremental backup needs a full one before it");
     }
     if (full && bound > 0 && header->revision > bound) {
         return sr_err_set(err, SR_REJECTED,
-                          "it is of revision %lld, and only %lld is wanted: take an earlier one",
+                          "it has revision %lld, but only %lld is requested: use an earlier one",
                           (long long)header->revision, (long long)bound);
     }
     if (header->revision >= INT64_MAX - staged->options.revision_bump) {
-        return sr_err_set(err, SR_REJECTED, "after revision %lld there are not %lld more",
+        return sr_err_set(err, SR_REJECTED, "revision %lld would overflow with a bump of %lld",
                           (long long)header->revision, (long long)staged->options.revision_bump);
     }
     if (!full && header->since > reached) {
         return sr_err_set(err, SR_REJECTED,
-                          "it begins after revision %lld, and only %lld is there: changes between "
-                          "are missing",
+                          "it starts after revision %lld, but only %lld is staged: the changes in "
+                          "between are missing",
                           (long long)header->since, (long long)reached);
     }
     return SR_OK;
@@ -194,7 +194,7 @@ static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *c
     status = sr_archive_check_chunk(&check, chunk->data, err);
     if (status == SR_OK &&
         memcmp(check.info.content, chunk->content, sizeof(chunk->content)) != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "chunk %llu: its checksum is another",
+        status = sr_err_set(err, SR_CORRUPT, "chunk %llu: checksum mismatch",
                             (unsigned long long)chunk->number);
     }
     if (status == SR_OK) {
@@ -213,7 +213,7 @@ int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chun
     int status;
 
     if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_INCREMENTAL) {
-        return sr_err_set(err, SR_CLOSED, "stage an archive: none was begun, or it has failed");
+        return sr_err_set(err, SR_CLOSED, "stage an archive: none was started, or it has failed");
     }
     status = put_chunk(staged, chunk, err);
     if (status == SR_OK || status == SR_NO_SPACE) {
@@ -229,7 +229,7 @@ static void end_full(struct sr_staged *staged)
     staged->versions = staged->check.info.versions;
     staged->requests = staged->check.info.requests;
     staged->original = true;
-    /* The snapshot writer counts on from here; the versions that follow are ours. */
+    /* The store continues from this revision with the versions of the incremental backups. */
     staged->writer->store->apply.revision = staged->state.revision;
 }
 
@@ -238,7 +238,7 @@ int sr_staged_end(struct sr_staged *staged, struct sr_err *err)
     int status = SR_OK;
 
     if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_INCREMENTAL) {
-        return sr_err_set(err, SR_CLOSED, "stage an archive: none was begun, or it has failed");
+        return sr_err_set(err, SR_CLOSED, "stage an archive: none was started, or it has failed");
     }
     if (!staged->check.ended) {
         return sr_err_set(err, SR_AGAIN, "stage an archive: chunks are missing");
@@ -370,10 +370,10 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
     int status;
 
     if (staged->phase == SR_STAGED_FAILED || staged->writer->store == NULL) {
-        return sr_err_set(err, SR_CLOSED, "stage an archive: it has failed before");
+        return sr_err_set(err, SR_CLOSED, "stage an archive: an earlier step failed");
     }
     if (staged->phase != SR_STAGED_READY) {
-        return sr_err_set(err, SR_AGAIN, "stage an archive: it is not whole");
+        return sr_err_set(err, SR_AGAIN, "stage an archive: it is incomplete");
     }
     status = finish_state(staged, err);
     if (status == SR_NO_SPACE) {
@@ -385,6 +385,6 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
     if (status == SR_OK) {
         fill_result(staged, ret);
     }
-    staged->phase = SR_STAGED_FAILED; /* there is nothing left to be done */
+    staged->phase = SR_STAGED_FAILED; /* no further call is valid */
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");
 }

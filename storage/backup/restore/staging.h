@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Builds the first state of a new cluster from backups: a full one, then incremental ones, up to
- * the wanted revision or time.
+ * the requested revision or time.
  *
  *   open ──► (begin ──► put each chunk ──► end)* ──► finish
  *              full first, then incremental, in order
  *
- * begin refuses an archive that does not fit: one of another cluster, one after a gap, or an
- * incremental one without a full one. An incremental backup may overlap with what is there; the
+ * begin rejects an archive that does not fit: one of another cluster, one after a gap, or an
+ * incremental one without a full one. An incremental backup may overlap with what is staged; the
  * overlap is skipped. finish completes the state, reads it back from disk, and compares it with
  * what was put. The directory must be empty at the start. After a failure, delete it.
  *
@@ -27,20 +27,20 @@ struct sr_staged_options {
     struct sr_snapshot_writer_options writer; /* dir, keyring, ids of the NEW cluster and so on */
     uint64_t from_cluster_id;                 /* of the archives */
     struct sr_bytes configuration;            /* of the new cluster, as libraft packs it; copied */
-    struct sr_bytes membership; /* its packed cluster record; empty: the leader makes it */
-    int64_t until_revision;     /* stop at this revision; 0: no bound */
-    uint64_t until_ms;          /* stop at the state of this time; 0: no bound */
-    /* Added to the last revision. Clients may have seen later revisions that are lost with the old
-     * cluster. The bump keeps them from taking a new revision for one of those. */
+    struct sr_bytes membership;               /* packed; empty: the leader creates it */
+    int64_t until_revision;                   /* stop at this revision; 0: no bound */
+    uint64_t until_ms;                        /* stop at the state of this time; 0: no bound */
+    /* Added to the last revision. Clients may have seen later revisions that were lost with the old
+     * cluster. The bump keeps them from mistaking a new revision for one of those. */
     int64_t revision_bump;
     /* Mark the new state as compacted at its last revision. Then clients that watch from an earlier
      * revision get an error, and throw their caches away. */
     bool mark_compacted;
     int64_t compact_revision; /* the new state is compacted here at least; -1, 0: it need not be */
-    struct sr_bytes subject_keys;  /* opened (subject_keys.h); borrowed; empty: there are none */
+    struct sr_bytes subject_keys;  /* decrypted (subject_keys.h); borrowed; may be empty */
     bool drops_keyless;            /* as in struct sr_subject_source */
     struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
-    /* Set it from any thread: finish ends soon, with SR_CLOSED. NULL: never. */
+    /* Set it from any thread to make finish return SR_CLOSED soon. May be NULL. */
     const atomic_bool *stopping;
 };
 
@@ -48,13 +48,12 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
                    struct sr_err *err);
 /* Set another time bound for the archives that follow; 0: none. */
 void sr_staged_until(struct sr_staged *staged, uint64_t until_ms);
-/* Begin the next archive. SR_REJECTED: it does not fit, and the text says why; nothing has
- * changed. */
+/* Starts the next archive. SR_REJECTED: it does not fit, and nothing has changed. */
 int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *header,
                     struct sr_err *err);
-/* Put the next chunk of the archive; it is copied. Records beyond the bound are checked, but not
- * stored. SR_CORRUPT, SR_FORMAT. SR_NO_SPACE: put the same chunk again when there is room. After
- * any other error the directory is worthless. */
+/* Puts the next chunk of the archive; it is copied. Records beyond the bound are checked, but not
+ * stored. SR_CORRUPT, SR_FORMAT. SR_NO_SPACE: put the same chunk again when there is space. After
+ * any other error the directory is invalid. */
 int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                   struct sr_err *err);
 /* End the archive after its last chunk. SR_AGAIN: chunks are missing. */
@@ -68,9 +67,9 @@ struct sr_staged_result {
     int64_t revision; /* the last one of the old cluster that was restored */
     int64_t compact_revision;
     int64_t final_revision; /* with the bump */
-    uint64_t index;         /* of the state: the new cluster's log begins after it */
+    uint64_t index;         /* of the state: the new cluster's log starts after it */
     uint64_t term;
-    uint64_t time_ms; /* of the last mark at or before it; 0: none */
+    uint64_t time_ms; /* of the last time marker at or before it; 0: none */
     uint64_t versions;
     uint64_t requests;
     uint64_t erased;  /* records that were deleted, since their subjects are erased */
@@ -78,13 +77,13 @@ struct sr_staged_result {
     uint8_t state_hash[32];
     bool state_hash_is_original; /* the old cluster had the same hash at this revision */
 };
-/* Complete the state. SR_REJECTED: the bound is before the full backup, which cannot be undone.
- * SR_NO_SPACE: call again when there is room. SR_CORRUPT: the disk has something else than what was
- * put. SR_CLOSED: options.stopping was set. */
+/* Completes the state. SR_REJECTED: the bound is before the full backup, which cannot be undone.
+ * SR_NO_SPACE: call it again when there is space. SR_CORRUPT: the data on disk differs from what
+ * was put. SR_CLOSED: options.stopping was set. */
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err);
-void sr_staged_close(struct sr_staged *staged); /* NULL is fine */
+void sr_staged_close(struct sr_staged *staged); /* accepts NULL */
 
-/* Read the whole archive @source: begin, put each chunk, end. */
+/* Reads the entire archive @source: begin, put each chunk, end. */
 int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_source *source,
                           const struct sr_archive_keys *keys, struct sr_archive_info *ret,
                           struct sr_err *err);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of a staged state, for the staging*.c files. Inside storage/ only.
+ * The definition of a staged state, for the staging*.c files. Private to storage/.
  */
 #ifndef SR_STORAGE_BACKUP_RESTORE_STAGING_IMPL_H
 #define SR_STORAGE_BACKUP_RESTORE_STAGING_IMPL_H
@@ -30,10 +30,10 @@ struct sr_staged {
     enum sr_staged_phase phase;
     struct sr_archive_check check; /* of the archive that is being put */
 
-    /* What is there. */
-    struct sr_state state; /* index, term, compact revision: of the last archive that is whole */
+    /* What is staged so far. */
+    struct sr_state state; /* index, term, compact revision: of the last complete archive */
     uint32_t next_sub;     /* with state.revision: the next version to take */
-    bool has_encrypted;    /* changes had values of subjects */
+    bool has_encrypted;    /* incremental backups had encrypted values of subjects */
     bool original;         /* state.hash is that of the old cluster */
     uint64_t versions;
     uint64_t requests;
@@ -45,7 +45,7 @@ struct sr_staged {
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;
     struct sr_time_marker marker;
-    bool imports_audit; /* its audit entries go on where ours end */
+    bool imports_audit; /* its audit entries continue the staged ones */
     int64_t base;       /* the last revision before this archive */
     bool stopped;       /* the bound is reached; never reset */
     bool link_open;     /* the hash of the last revision is being made */

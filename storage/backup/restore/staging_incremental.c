@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Adds incremental backups to a staged state. If the disk fills up in the middle of a chunk, the
- * same chunk is put again later. Versions that were already taken are recognised by their revision
+ * same chunk is put again later. Versions that are already staged are recognized by their revision
  * and position, and skipped.
  */
 #include <string.h>
@@ -48,9 +48,9 @@ static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_
     return SR_OK;
 }
 
-/* A lease may have been granted after one backup and ended before the next. If the restore stops in
- * between, its keys are there, but nobody knows its TTL any more. It gets a short one, since it did
- * not live for long. */
+/* A lease may have been granted after one backup and expired before the next. If the restore stops
+ * in between, its keys exist, but its TTL is unknown. It gets a short one, since it was
+ * short-lived. */
 static void ensure_lease(struct sr_store *store, const struct sr_version *version)
 {
     struct sr_lease lease = {
@@ -71,7 +71,7 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
         status = begin_revision(staged, header->mod_revision, err);
     }
     if (status == SR_OK && sr_snapshot_writer_is_duplicate(staged->writer, version)) {
-        status = sr_err_set(err, SR_CORRUPT, "revision %lld changes a name twice",
+        status = sr_err_set(err, SR_CORRUPT, "revision %lld changes a key twice",
                             (long long)header->mod_revision);
     }
     if (status == SR_OK) {
@@ -125,7 +125,7 @@ static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct s
 
 /* ---- Leases ---- */
 
-/* They get numbers of this cluster. Those that are there already came with an earlier backup. */
+/* Leases are renumbered for this cluster. Existing ones came with an earlier backup. */
 static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_store *store = staged->writer->store;
@@ -162,8 +162,8 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
         if (status != SR_OK) {
             return status;
         }
-        /* Requests that changed nothing may have been answered at the last revision after the
-         * previous backup. */
+        /* Requests that changed nothing may have completed at the last revision after the previous
+         * backup. */
         if (item->revision >= staged->base && item->revision <= staged->state.revision) {
             status = sr_requests_install(staged->writer->store, item, err);
         }
@@ -174,8 +174,9 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
 
 /* ---- The audit log ---- */
 
-/* A restore that stops within an archive still takes all its entries: what they tell has happened.
- * After a gap it takes none, but goes on with the records. The plan tells of that. */
+/* A restore that stops within an archive still imports all its audit entries, because those events
+ * did happen. After a gap it imports none, but continues with the records; the plan warns of
+ * that. */
 static void begin_audit(struct sr_staged *staged, const struct sr_incremental_header *header)
 {
     const struct sr_incremental_info *info = &header->info;
@@ -221,7 +222,7 @@ static int put_marker(struct sr_staged *staged, struct sr_bytes data, struct sr_
         return status;
     }
     advance_marker(staged);
-    /* What is there already cannot be undone, so a mark that only covers that does not stop. */
+    /* Staged data cannot be undone, so a marker that only covers that does not stop the restore. */
     if (bound > 0 && marker.time_ms > bound && marker.revision > staged->base) {
         staged->stopped = true;
     }

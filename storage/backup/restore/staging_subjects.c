@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The last step of a restore, after the state was compared with what the archives have:
+ * Imports the subject keys. This is the last step of a restore, after the state has been verified
+ * against the archives:
  *
- *   take the subjects' keys ──► open every sealed version ──► begin a new epoch
- *                                  ├─ its subject is newer than the keys: give it a row
+ *   import the subject keys ──► decrypt every encrypted version ──► start a new epoch
+ *                                  ├─ its subject is newer than the keys: add a row for it
  *                                  ├─ erased: delete the record, if it is live
- *                                  └─ no key opens it: refuse
+ *                                  └─ no key decrypts it: fail
  */
 #include <inttypes.h>
 
@@ -16,7 +17,7 @@
 #include "storage/mvcc/events.h"
 #include "storage/state/erasure/erasure_state.h"
 
-/* How many events one view may look at. */
+/* How many events to read per view. */
 #define BATCH_EVENTS 20000
 
 struct sweep {
@@ -25,15 +26,15 @@ struct sweep {
     struct sr_subject_patterns patterns;
     bool must_compact; /* a version, live or not, has no key, or is erased but readable */
     struct sr_buf plain;
-    struct sr_buf to_delete;       /* names, each behind its size u16 */
-    struct sr_buf erased, keyless; /* the same names by cause, as keys of an audit entry */
+    struct sr_buf to_delete;       /* record keys, each preceded by its size u16 */
+    struct sr_buf erased, keyless; /* the same keys by cause, for an audit entry */
 
     int64_t revision; /* the next version is at or after (revision, sub) */
     uint32_t sub;
 };
 
-/* The record that comes with the keys replaces that of the archive, which may be older. If the keys
- * are lost, the patterns go on with a random one. */
+/* The erasure state that comes with the keys replaces that of the archive, which may be older. If
+ * the keys are lost, the patterns continue with a random epoch key. */
 static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err *err)
 {
     struct sr_store *store = sweep->store;
@@ -58,7 +59,8 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
     return status;
 }
 
-/* As sr_subject_decrypt. A value that is not sealed is older than any erasure of its subject. */
+/* Returns what sr_subject_decrypt does. An unencrypted value is older than any erasure of its
+ * subject. */
 static int check_version(struct sweep *sweep, const struct sr_events *event)
 {
     struct sr_subject_cipher *cipher = sr_view_cipher(event->view);
@@ -106,9 +108,8 @@ static int read_batch(struct sweep *sweep, struct sr_err *err)
     struct sr_work work = {.left = BATCH_EVENTS};
     struct sr_view *view = NULL;
     struct sr_events events;
-    int status = stopping != NULL && atomic_load(stopping)
-                     ? sr_err_set(err, SR_CLOSED, "it was stopped")
-                     : sr_view_open(sweep->store, &view, err);
+    int status = stopping != NULL && atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
+                                                           : sr_view_open(sweep->store, &view, err);
     if (status != SR_OK) {
         return status;
     }
@@ -168,8 +169,8 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
     }
     if (status == SR_OK && sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
         return sr_err_set(err, SR_CORRUPT,
-                          "the subjects' keys do not open %" PRIu64
-                          " records, which nobody has erased",
+                          "the subject keys do not decrypt %" PRIu64
+                          " records, which were not erased",
                           sweep->staged->keyless);
     }
     if (status == SR_OK && sweep->must_compact) {
@@ -179,7 +180,7 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
     return status;
 }
 
-/* The old cluster's epoch key must tell nothing about the subjects that come now. */
+/* The old cluster's epoch key must reveal nothing about new subjects. */
 static int begin_epoch(struct sweep *sweep, struct sr_err *err)
 {
     Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;

@@ -8,7 +8,7 @@
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/event.h"
 
-/* How many events one view may look at. */
+/* How many events to read per view. */
 #define BATCH_EVENTS 20000
 
 struct readback {
@@ -70,7 +70,7 @@ static int compare_sums(struct sr_staged *staged, const struct readback *readbac
         return sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     }
     if (readback->versions != staged->versions || memcmp(put, found, SR_SNAPSHOT_HASH_BYTES) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "what was read back is not what was put");
+        return sr_err_set(err, SR_CORRUPT, "the data read back differs from the data written");
     }
     return SR_OK;
 }
@@ -79,7 +79,7 @@ static int check_stop(const struct sr_staged *staged, struct sr_err *err)
 {
     const atomic_bool *stopping = staged->options.stopping;
 
-    return stopping != NULL && atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "it was stopped")
+    return stopping != NULL && atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
                                                      : SR_OK;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The name and the bytes of the object with the subjects' keys. It has a random key of its own,
- * which is wrapped as that of an archive, and bound to its name.
+ * Names, encrypts, and decrypts the subject keys object. It has its own random key, which is
+ * wrapped like that of an archive, and bound to its name.
  */
 #include "storage/backup/restore/subject_keys.h"
 
@@ -31,7 +31,7 @@ void sr_subject_keys_name(struct sr_subject_keys_name *name)
                    name->point.rows, name->key_tag);
 }
 
-/* The number behind the next character. */
+/* Parses the number after the next character. */
 static uint64_t parse_number(const char **at)
 {
     char *end = NULL;
@@ -147,7 +147,7 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                            : status;
 }
 
-/* ---- Opening ---- */
+/* ---- Verifying and decrypting ---- */
 
 static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
                        const char *fingerprint)
@@ -194,7 +194,7 @@ static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_
     uint8_t key[SR_KEY_BYTES];
     if (keyring->secret != NULL &&
         memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
-        return sr_err_set(err, SR_AGAIN, "the archive secret has changed meanwhile");
+        return sr_err_set(err, SR_AGAIN, "the backup secret was rotated in the meantime");
     }
     int status = keys.unwrap(keys.arg, (struct sr_bytes){body->wrapped.data, body->wrapped.len},
                              sr_bytes_of(body->object), key, err);
@@ -216,7 +216,7 @@ int sr_subject_keys_open(const char *name, const char *fingerprint,
 {
     size_t size = file->size < 4 ? 0 : sr_get_u32(file->data + file->size - 4);
     if (size > SR_SIGNED_BYTES_MAX || file->size < SR_AEAD_TAG_BYTES + size + 4) {
-        return sr_err_set(err, SR_CORRUPT, "truncated: it has no signed end");
+        return sr_err_set(err, SR_CORRUPT, "truncated: it has no signed trailer");
     }
     file->size -= size + 4;
     uint8_t signer[SR_SIGNING_BYTES];
@@ -234,7 +234,8 @@ int sr_subject_keys_open(const char *name, const char *fingerprint,
         body != NULL &&
                 (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(body, signer, fingerprint))
             ? check_body(body, name, file, err)
-            : sr_err_set(err, SR_CORRUPT, "foreign: another key has signed it, or a newer version");
+            : sr_err_set(err, SR_CORRUPT,
+                         "foreign: it is signed by another key, or written by a newer version");
     if (status == SR_OK && keyring != NULL) {
         status = decrypt(body, signer, keyring, file, err);
     }

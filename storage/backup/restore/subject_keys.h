@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The subjects' keys at a target: one small object beside backups that nobody can change. It serves
+ * Stores the subject keys at a target, in one small object next to the immutable backups. It serves
  * all backups up to its epoch. It is never locked, and never overwritten by another: a newer one
- * has a name that sorts later, so a late writer cannot put an older one in its place.
+ * has a name that sorts later, so a late writer cannot replace it with an older one.
  *
- *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-ROWS-SEALING.srk      hexadecimal
+ *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-ROWS-KEYTAG.srk      hexadecimal
  *
- *   sealed: size u32 and ErasureState, the table (storage/erasure/subject_table.h)
+ *   encrypted: size u32 and ErasureState, the table (storage/erasure/subject_table.h)
  *   signed: SubjectKeys (proto/archive.proto)
- *   size of the signed part u32
+ *   size of the signed section u32
  *
- * The wrapped key comes last, so that what a broken upload leaves is noise. These functions block.
+ * The wrapped key comes last, so that an interrupted upload cannot be decrypted. These functions
+ * block.
  */
 #ifndef SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_H
 #define SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_H
@@ -30,7 +31,7 @@ struct sr_subject_keys_name {
 
 /* Set the text of @name from its numbers. */
 void sr_subject_keys_name(struct sr_subject_keys_name *name);
-/* The other way. False: @text is no such name. */
+/* The reverse. False: @text is not such a name. */
 bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret);
 
 struct sr_subject_keys_list {
@@ -38,7 +39,7 @@ struct sr_subject_keys_list {
     size_t count;
 };
 
-/* Replace @list by the objects of all clusters of @lineage. SR_LIMIT, or what the target says. */
+/* Replaces @list with the objects of all clusters of @lineage. SR_LIMIT, or the target's error. */
 int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
                          struct sr_subject_keys_list *list, struct sr_err *err);
 /* The same with sr_target_list_versions. */
@@ -50,25 +51,24 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
 int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring,
                       const Strongroom__BackupCatalog *catalog, struct sr_buf *file,
                       struct sr_err *err);
-/* In place of a fingerprint, for a caller that authenticates the content by a trusted hash. */
+/* Used instead of a fingerprint by a caller that authenticates the content by a trusted hash. */
 extern const char SR_OBJECT_ANY_SIGNER[];
 
-/* Make the object @name of @erasure_state and @table, for the keys of @keyring, in the empty
- * @ret_file, which the caller wipes. @catalog says who signed before. SR_REJECTED: as
- * sr_subjects_pack. SR_CRYPTO.
- */
+/* Builds the object @name from @erasure_state and @table, for the keys of @keyring, in the empty
+ * @ret_file, which the caller wipes. @catalog provides the previous signers. SR_REJECTED: as for
+ * sr_subjects_pack. SR_CRYPTO. */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureState *erasure_state, struct sr_subjects *table,
                          const struct sr_archive_keyring *keyring,
                          const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err);
-/* Check that @file is the object @name, signed by the key with @fingerprint or by one that has
- * followed it. With @keyring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive
- * secret of @keyring has been replaced. */
+/* Verifies that @file is the object @name, signed by the key with @fingerprint or by a successor.
+ * With @keyring, also decrypts it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the backup secret of
+ * @keyring has been rotated. */
 int sr_subject_keys_open(const char *name, const char *fingerprint,
                          const struct sr_archive_keyring *keyring, struct sr_buf *file,
                          struct sr_err *err);
-/* Download it into @ret, which the caller wipes, and do the same. */
+/* Downloads the object into @ret, which the caller wipes, and does the same. */
 int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
                         const struct sr_archive_keyring *keyring, struct sr_buf *ret,
                         struct sr_err *err);
@@ -79,12 +79,12 @@ int sr_subject_keys_get(struct sr_target *target, const char *name, const char *
 struct sr_subject_source {
     struct sr_target *target;
     const struct sr_recovery_private *key;
-    const char *signed_by; /* a cluster that was made from the one of the backups */
+    const char *signed_by; /* a cluster restored from these backups */
     bool may_be_stale;     /* older keys are better than none */
-    bool drops_keyless;    /* leave out records whose keys are lost, and go on */
+    bool drops_keyless;    /* skip records whose keys are lost */
 };
 
-/* Raise @needed, zeros at first, to the object that a manifest has @named, if that is newer. */
+/* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
 /* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of
  * the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_subject_keys_get. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the subjects' keys at a target. Each manifest names the object that was there when it was
- * signed. An object of an earlier epoch than any of them is refused: it would bring somebody back.
+ * Finds the subject keys at a target. Each manifest names the object that was current when it was
+ * signed. An object of an earlier epoch than any of them is rejected, because it could undo an
+ * erasure.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -103,8 +104,8 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
             }
             int got = sr_subject_keys_get(target, name->text, fingerprint,
                                           has_key ? &keyring : NULL, ret, &cause);
-            /* A whole one for other recovery keys is not lost, and none of an earlier epoch
-             * replaces it. */
+            /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
+             * replace it. */
             min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;
             if (got == SR_OK || status != SR_KEY) {
                 status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
@@ -112,7 +113,7 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
         }
     }
     sr_free(list.names);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "the subjects' keys");
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "subject keys");
 }
 
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,

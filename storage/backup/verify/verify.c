@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks all manifests and archives of a cluster at a target. It uses the parts of the restore
- * plan to list, open and trust manifests, and reads the archives on several threads.
+ * Checks all manifests and archives of a cluster at a target. It uses the restore planner to list,
+ * open, and validate manifests, and reads the archives on several threads.
  *
  *   full backups:         all manifests ──► chain ──► each archive
- *   incremental backups:  newest slice ──► chain ──► each archive ──► the next older slice ...
+ *   incremental backups:  newest batch ──► chain ──► each archive ──► the next older batch ...
  */
 #include "storage/backup/verify/verify.h"
 
@@ -28,7 +28,7 @@ struct verifier {
     struct sr_manifest **list; /* that are being checked */
     size_t count;              /* that are opened */
     int64_t max_revision;      /* the highest revision of all manifests */
-    bool has_unknown_signers;  /* and a note says so */
+    bool has_unknown_signers;  /* already reported */
     pthread_mutex_t lock;      /* counters, and each, while archives are read */
 };
 
@@ -43,8 +43,7 @@ static void record_fault(struct verifier *verifier, const char *text)
 static bool is_fault(int status)
 {
     return status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
-           status == SR_FORMAT || status == SR_KEY; /* it does not have the keys that its manifest
-                                                     * names */
+           status == SR_FORMAT || status == SR_KEY; /* it lacks the keys that its manifest lists */
 }
 
 /* Whether it was pruned since its manifest was read. */
@@ -121,8 +120,8 @@ static bool add_manifest(struct sr_planner *planner, struct sr_manifest *manifes
     return true;
 }
 
-/* The first manifests decide who the signer is. Manifests by others are a fault, unless the caller
- * asked for a signer. */
+/* The first manifests determine the signer. Manifests by others are a fault, unless the caller
+ * pinned a signer. */
 static void check_signers(struct verifier *verifier, struct sr_manifest *const *list, size_t number)
 {
     struct sr_planner *planner = &verifier->planner;
@@ -168,8 +167,8 @@ static void close_manifests(struct verifier *verifier, size_t from)
     }
 }
 
-/* Check that the manifests form chains. @is_oldest: there are no older ones, so missing ones are
- * noted. */
+/* Checks that the manifests form chains. @is_oldest: there are no older ones, so missing ones are
+ * reported. */
 static void check_chains(struct verifier *verifier, bool is_oldest)
 {
     struct sr_manifest_chain found = {0};
@@ -185,7 +184,7 @@ static void check_chains(struct verifier *verifier, bool is_oldest)
     }
 }
 
-/* ---- All of it ---- */
+/* ---- All backups ---- */
 
 static int verify_full_backups(struct verifier *verifier, struct sr_err *err)
 {
@@ -202,8 +201,8 @@ static int verify_full_backups(struct verifier *verifier, struct sr_err *err)
     return status;
 }
 
-/* Keep the oldest manifest for the next slice, because it names the one before it. Its archive has
- * been checked. */
+/* Keeps the oldest manifest for the next batch, because it links to the previous one. Its archive
+ * has been checked. */
 static void keep_oldest(struct verifier *verifier)
 {
     size_t oldest = 0;
@@ -264,10 +263,10 @@ static void check_age(struct verifier *verifier)
     char text[SR_ERR_TEXT_MAX];
     int64_t known = verifier->verify->options.revision_min;
     if (verifier->max_revision < known) {
-        (void)snprintf(text, sizeof(text),
-                       "stale: all that is there ends at revision %lld, and %lld is known to have "
-                       "been shipped",
-                       (long long)verifier->max_revision, (long long)known);
+        (void)snprintf(
+            text, sizeof(text),
+            "stale: the backups end at revision %lld, and %lld is known to have been backed up",
+            (long long)verifier->max_revision, (long long)known);
         record_fault(verifier, text);
     }
 }

@@ -26,15 +26,15 @@ struct sr_verify {
     struct sr_subject_source subjects;
     size_t batch_size;           /* incremental manifests read at a time; 0: 4096, some 40 MB */
     const atomic_bool *stopping; /* NULL: never. Set it from any thread: SR_CLOSED, soon */
-    /* Called after each archive, on any thread, but never on two at once. @fault: NULL if the
-     * archive is good, otherwise a sentence. NULL: not called. */
+    /* Called after each archive, on any thread, but never concurrently. @fault: an error message,
+     * or NULL if the archive is good. Optional. */
     void (*each)(void *arg, const struct sr_manifest *manifest, const char *fault);
     void *arg;
 };
 
 struct sr_verified {
-    /* Clusters, and notes about refused manifests, broken chains and missing archives. Free it with
-     * sr_plan_free, also after a failure. */
+    /* Clusters, and warnings about rejected manifests, broken chains, and missing archives. Free it
+     * with sr_plan_free, also after a failure. */
     struct sr_plan *plan;
     uint64_t full_backups;  /* good full backups */
     uint64_t incrementals;  /* good incremental backups */
@@ -44,9 +44,9 @@ struct sr_verified {
     uint64_t faults;        /* archives, manifests and chains with a fault */
 };
 
-/* Check everything. SR_OK: everything could be checked, and ret->faults says how good it is.
- * SR_NOT_FOUND: nothing is there. SR_INVALID: there are several clusters. SR_CLOSED. Any other
- * status comes from the target. */
+/* Checks everything. SR_OK: the check completed, and ret->faults counts the problems. SR_NOT_FOUND:
+ * there are no backups. SR_INVALID: there are several clusters. SR_CLOSED. Any other status comes
+ * from the target. */
 int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struct sr_err *err);
 
 #endif

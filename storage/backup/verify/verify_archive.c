@@ -19,7 +19,7 @@ struct stream {
     size_t group_size; /* size of the current group */
     size_t filled;     /* bytes of it that were read */
     size_t at;         /* bytes of it that were passed on */
-    uint64_t offset;   /* where it begins */
+    uint64_t offset;   /* where it starts */
     size_t number;     /* of the next one */
     struct sr_err err; /* why a group could not be read */
 };
@@ -38,7 +38,7 @@ static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
     memcpy(stream->group + stream->filled, data, size);
     stream->filled += size;
     return stream->stopping != NULL && atomic_load(stream->stopping)
-               ? sr_err_set(err, SR_CLOSED, "it is to stop")
+               ? sr_err_set(err, SR_CLOSED, "canceled")
                : SR_OK;
 }
 
@@ -70,7 +70,7 @@ static int get_group(struct stream *stream, struct sr_err *err)
         status = diagnose_short_object(stream, &local);
     }
     if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, status, "truncated: it is not there, although its manifest is");
+        return sr_err_set(err, status, "truncated: it is missing, although its manifest exists");
     }
     if (status != SR_OK) {
         return sr_err_set(err, status, "%s", local.text);
@@ -88,15 +88,15 @@ static int check_group(const struct stream *stream, struct sr_err *err)
     if (status == SR_OK && memcmp(sum, stream->manifest->body->groups[stream->number].data,
                                   SR_ARCHIVE_DIGEST_BYTES) != 0) {
         return sr_err_set(err, SR_CORRUPT,
-                          "edited: it has other bytes between %" PRIu64 " and %" PRIu64
-                          " than its manifest says, also when fetched again",
+                          "edited: it does not match its manifest between bytes %" PRIu64
+                          " and %" PRIu64 ", even after downloading them again",
                           stream->offset, stream->offset + stream->filled);
     }
     return status;
 }
 
-/* Read and check the next group. If it differs, it is read once more, because it may have been
- * damaged on the way. */
+/* Reads and checks the next group. On a mismatch it is read once more, because it may have been
+ * corrupted in transit. */
 static int next_group(struct stream *stream, struct sr_err *err)
 {
     uint64_t left = stream->manifest->body->size - stream->offset;
@@ -157,7 +157,7 @@ static int read_records(struct stream *stream, const struct sr_recovery_private 
     const struct sr_archive_source source = {.get = get, .arg = stream};
     struct sr_archive_info info;
     int status = sr_archive_verify(&source, &keys, &info, err);
-    if (stream->err.status != SR_OK) { /* the same words, with or without a key */
+    if (stream->err.status != SR_OK) { /* the same message with or without a key */
         return sr_err_set(err, stream->err.status, "%s", stream->err.text);
     }
     return status == SR_OK ? sr_manifest_check_info(stream->manifest, &info, err) : status;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks one archive directly at the target. Inside storage/backup only.
+ * Checks one archive directly at the target. Private to storage/backup.
  */
 #ifndef SR_STORAGE_BACKUP_VERIFY_VERIFY_ARCHIVE_H
 #define SR_STORAGE_BACKUP_VERIFY_VERIFY_ARCHIVE_H

@@ -58,7 +58,7 @@ def test_a_follower_gets_an_image(lagging):
     wait_for(lambda: adopted(follower), "the follower to start from an image")
     check_equal(cluster, follower)
     check_pages(cluster, follower)
-    assert 'msg="sent"' in "".join(node.log() for node in cluster.nodes)
+    assert 'msg="snapshot sent"' in "".join(node.log() for node in cluster.nodes)
     # It is a member like the others: when it restarts, it starts from what it has.
     assert follower.stop() == 0
     follower.start()
@@ -128,7 +128,7 @@ def test_the_sender_is_killed(lagging):
     sender.kill()
     assert not adopted(follower) and 'msg="sending' not in other.log()
     ends_equal(cluster, follower)
-    assert 'msg="sent"' in other.log() and 'msg="sent"' not in sender.log()
+    assert 'msg="snapshot sent"' in other.log() and 'msg="snapshot sent"' not in sender.log()
     sender.start()
     check_equal(cluster, sender)
     check_equal(cluster, follower)
@@ -144,7 +144,7 @@ def test_the_sender_comes_back(lagging, how):
         assert sender.stop() == 0  # it does not wait for the image
     else:
         sender.kill()
-    assert not adopted(follower) and 'msg="sent"' not in sender.log()
+    assert not adopted(follower) and 'msg="snapshot sent"' not in sender.log()
     sender.start()
     ends_equal(cluster, follower)
 
