@@ -146,7 +146,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
                                             .recovery = context->recovery,
                                             .recovery_count = context->recovery_count};
     const struct sr_audit_segment segment = {
-        .place = sr_backup_prefix_id(move->catalog, config->name, context->cluster_id),
+        .prefix_id = sr_backup_prefix_id(move->catalog, config->name, context->cluster_id),
         .last = move->span.head.number,
         .last_hash = sr_get_u64(move->span.head.hash),
         .after = move->span.base.number,
@@ -169,8 +169,8 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     status = status == SR_OK
                  ? sr_target_put_bytes(to->target, name, file.data, file.size, &options, err)
                  : status;
-    status = status == SR_OK ? sr_subject_keys_get(to->target, name, fingerprint, &ring, &file, err)
-                             : status;
+    status =
+        status == SR_OK ? sr_object_get(to->target, name, fingerprint, &ring, &file, err) : status;
     sr_buf_wipe(&file);
     return status;
 }

@@ -18,8 +18,7 @@
 #include "proto/level.h"
 
 #define PATH_BYTES (PATH_MAX + 8) /* the kernel rejects a path that was truncated */
-/* The value of the field "removed". The first versions wrote 1, even if only one other member had
- * said so. So 1 does not count. */
+/* The value of the field "removed". A lower one does not count. */
 #define REMOVED_PERMANENTLY 2
 #define FORMAT_NUMBER       2
 #define FORMAT_TEXT_MAX     1024

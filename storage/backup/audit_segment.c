@@ -18,13 +18,14 @@ void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_T
     (void)snprintf(out, SR_TARGET_NAME_MAX,
                    SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/%016" PRIx64 "-%016" PRIx64
                                            "-%016" PRIx64 "-%016" PRIx64 ".srl",
-                   segment->place, segment->last, segment->last_hash, segment->after,
+                   segment->prefix_id, segment->last, segment->last_hash, segment->after,
                    segment->after_hash);
 }
 
 bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret)
 {
-    uint64_t *fields[] = {&ret->place, &ret->last, &ret->last_hash, &ret->after, &ret->after_hash};
+    uint64_t *fields[] = {&ret->prefix_id, &ret->last, &ret->last_hash, &ret->after,
+                          &ret->after_hash};
     const char *at = name + strnlen(name, strlen(SR_AUDIT_SEGMENT_PREFIX));
     char expected[SR_TARGET_NAME_MAX];
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
@@ -107,8 +108,8 @@ static int download(struct sr_audit_segment_reader *reader, const struct sr_audi
         int got = SR_KEY;
         for (size_t k = 0; got == SR_KEY && k < reader->key_count; k++) {
             struct sr_archive_keyring keyring = {.recovery_private = reader->keys[k]};
-            got = sr_subject_keys_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER, &keyring,
-                                      &reader->plain, &why);
+            got = sr_object_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER, &keyring,
+                                &reader->plain, &why);
         }
         if (got != SR_NOT_FOUND) {
             status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", why.text);

@@ -21,7 +21,7 @@
 
 /* The entries after @after, up to @last. The hashes are the first 8 bytes of those links. */
 struct sr_audit_segment {
-    uint64_t place; /* as sr_backup_prefix_id */
+    uint64_t prefix_id; /* as sr_backup_prefix_id */
     uint64_t last;
     uint64_t last_hash;
     uint64_t after;

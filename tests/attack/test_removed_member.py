@@ -99,7 +99,7 @@ def test_a_removed_member_cannot_sign_later_backups(shipped, tmp_path):
         assert f"up to        revision {after}\n" in looked.stdout
         assert "which a removed member has" in looked.stdout
     looked = shipped.restore("--dry-run", "--signed-by", old)
-    assert "WHAT WAS ASKED FOR IS OLD" in looked.stdout and present in looked.stdout
+    assert "THE REQUESTED SIGNER IS RETIRED" in looked.stdout and present in looked.stdout
     for revision in (before, after):
         made = shipped.restore("--at", str(revision), "--to", tmp_path / f"at-{revision}")
         assert made.returncode == 0, made.stderr

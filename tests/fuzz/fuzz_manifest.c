@@ -111,11 +111,11 @@ static void read_subject_keys(struct sr_bytes bytes)
     sr_check(sr_ed25519_public(seed, key, &err) == SR_OK);
     sr_fingerprint(key, fingerprint);
     sr_buf_append(&file, bytes.data, bytes.size);
-    (void)sr_subject_keys_open("", fingerprint, NULL, &file, &err);
+    (void)sr_object_open("", fingerprint, NULL, &file, &err);
     size_t sealed = file.size;
     sr_check(sr_signed_pack("strongroom subject keys 1", seed, bytes, &file, &err) == SR_OK);
     sr_buf_append_u32(&file, (uint32_t)(file.size - sealed));
-    (void)sr_subject_keys_open("", fingerprint, NULL, &file, &err);
+    (void)sr_object_open("", fingerprint, NULL, &file, &err);
     if (sr_subjects_unpack(table, INT32_MAX, bytes, &err) == SR_OK) {
         sr_check(sr_subjects_pack(table, sr_subjects_point(table), 0, &file, &err) == SR_OK);
     }

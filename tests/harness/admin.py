@@ -32,7 +32,7 @@ def wait_unready(node, *texts):
 
 
 def wait_blocked(node, existing):
-    wait_unready(node, f"cluster {existing:016x} exists", "strongroom rebuild")
+    wait_unready(node, f"cluster {existing:016x} exists", "strongroom node rebuild")
 
 
 def admin(node, path):

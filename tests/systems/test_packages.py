@@ -91,7 +91,7 @@ def test_sandbox_credential_and_journal(site):
     node.run("systemctl reset-failed; systemctl restart strongroom; journalctl --sync")
     assert "failed to lock" not in node.run("journalctl -t strongroomd")
     grave = node.run("journalctl -t strongroomd -p crit")
-    assert "cannot start" in grave and "level=info" not in grave
+    assert "failed to start" in grave and "level=info" not in grave
 
 
 def test_watchdog(site):

@@ -164,7 +164,7 @@ static void add_row(struct output_table *table, const Keys *keys, const Key *key
     output_table_set(table, NODE, "%s", keys->node);
     output_table_set(table, KIND, "%s", key->kind);
     output_table_set(table, ID, key->id == 0 ? "-" : "%u", key->id);
-    output_table_set(table, STATE, strcmp(key->state, "resealing") == 0 ? "%s %u%%" : "%s",
+    output_table_set(table, STATE, strcmp(key->state, "reencrypting") == 0 ? "%s %u%%" : "%s",
                      key->state, key->percent);
     output_table_set(table, CREATED, "%.10s",
                      key->created_ms == 0 ? "-" : sr_rfc3339_text(key->created_ms, text));

@@ -64,8 +64,8 @@ static int read_back(struct round *round, const struct sr_subject_keys_name *nam
     struct sr_target_object object;
     struct sr_buf keys = {0};
     int status =
-        sr_subject_keys_get(round->key_target, name->text, round->fingerprint,
-                            name->key_tag == round->desired.key_tag ? &keyring : NULL, &keys, err);
+        sr_object_get(round->key_target, name->text, round->fingerprint,
+                      name->key_tag == round->desired.key_tag ? &keyring : NULL, &keys, err);
     sr_buf_wipe(&keys);
     status = status == SR_OK ? sr_target_head(round->key_target, name->text, &object, err) : status;
     if (status == SR_OK) {

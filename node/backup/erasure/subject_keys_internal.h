@@ -30,9 +30,9 @@ static inline bool round_owns(const struct round *round, const struct sr_subject
            name->key_tag >> 32 == round->desired.key_tag >> 32;
 }
 
-/* Fill round->list, and set round->is_held. SR_AGAIN, or what the target says. */
+/* Fill round->list, and set round->is_held. Returns SR_AGAIN or the target's error. */
 int round_list(struct round *round, struct sr_err *err);
-/* Whether the list has an object that keeper->there replaces. */
+/* Whether the list has an object that uploader->stored replaces. */
 bool round_has_older(const struct round *round);
 /* Remove those. What stays, or may, is a @problem. */
 void round_sweep(struct round *round, struct sr_err *problem);

@@ -128,8 +128,8 @@ static int check_gap(struct sr_planner *planner, struct sr_plan_gap gap, struct 
     }
     if (!options->salvage && !is_bridged(plan, gap)) {
         return sr_err_set(err, SR_CORRUPT,
-                          "truncated: changes between revision %" PRId64 " and revision %" PRId64
-                          " are missing, although there are later ones",
+                          "truncated: incremental backups between revision %" PRId64
+                          " and revision %" PRId64 " are missing, although there are later ones",
                           gap.after, gap.until);
     }
     sr_plan_warn(plan,

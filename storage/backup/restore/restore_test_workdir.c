@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Where a restore test works. It needs room on the disk, directories for the archives and the
- * state, and keys that nobody keeps.
+ * Prepares the work directory of a restore test: disk space, directories for the archives and the
+ * state, and temporary keys.
  */
 #include <errno.h>
 #include <inttypes.h>

@@ -210,9 +210,9 @@ static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_
     return status;
 }
 
-int sr_subject_keys_open(const char *name, const char *fingerprint,
-                         const struct sr_archive_keyring *keyring, struct sr_buf *file,
-                         struct sr_err *err)
+int sr_object_open(const char *name, const char *fingerprint,
+                   const struct sr_archive_keyring *keyring, struct sr_buf *file,
+                   struct sr_err *err)
 {
     size_t size = file->size < 4 ? 0 : sr_get_u32(file->data + file->size - 4);
     if (size > SR_SIGNED_BYTES_MAX || file->size < SR_AEAD_TAG_BYTES + size + 4) {

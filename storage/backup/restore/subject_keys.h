@@ -65,13 +65,12 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
 /* Verifies that @file is the object @name, signed by the key with @fingerprint or by a successor.
  * With @keyring, also decrypts it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the backup secret of
  * @keyring has been rotated. */
-int sr_subject_keys_open(const char *name, const char *fingerprint,
-                         const struct sr_archive_keyring *keyring, struct sr_buf *file,
-                         struct sr_err *err);
+int sr_object_open(const char *name, const char *fingerprint,
+                   const struct sr_archive_keyring *keyring, struct sr_buf *file,
+                   struct sr_err *err);
 /* Downloads the object into @ret, which the caller wipes, and does the same. */
-int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
-                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
-                        struct sr_err *err);
+int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
+                  const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err);
 
 /* ---- For a restore ---- */
 
@@ -87,7 +86,7 @@ struct sr_subject_source {
 /* Advances @needed, initially zeroed, to the object @named in a manifest, if that is newer. */
 void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *named);
 /* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of
- * the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_subject_keys_get. */
+ * the backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_object_get. */
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
                           const struct sr_subject_keys_name *needed, const char *fingerprint,
                           struct sr_archive_keyring keyring, struct sr_buf *ret,

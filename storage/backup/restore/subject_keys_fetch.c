@@ -50,9 +50,8 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
     return list_with(sr_target_list_versions, target, lineage, list, err);
 }
 
-int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
-                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
-                        struct sr_err *err)
+int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
+                  const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err)
 {
     sr_buf_wipe(ret);
     int status = sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err);
@@ -60,7 +59,7 @@ int sr_subject_keys_get(struct sr_target *target, const char *name, const char *
         return status;
     }
     ret->capacity = ret->size;
-    status = sr_subject_keys_open(name, fingerprint, keyring, ret, err);
+    status = sr_object_open(name, fingerprint, keyring, ret, err);
     if (status != SR_OK) {
         sr_buf_wipe(ret);
         (void)sr_err_prefix(err, "%s", name);
@@ -102,8 +101,8 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
                 (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
                 continue;
             }
-            int got = sr_subject_keys_get(target, name->text, fingerprint,
-                                          has_key ? &keyring : NULL, ret, &cause);
+            int got = sr_object_get(target, name->text, fingerprint, has_key ? &keyring : NULL, ret,
+                                    &cause);
             /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
              * replace it. */
             min_epoch = got == SR_KEY && !source->may_be_stale ? name->point.epoch : min_epoch;

@@ -123,7 +123,7 @@ def test_a_move_waits_for_every_target_and_segments_expire(there):
     fill(cluster)
     leader = cluster.wait_leader()
     wait_for(lambda: segments(there.target), "a segment at the first target")
-    wait_for(lambda: any("cannot move entries" in line and str(there.second) in line
+    wait_for(lambda: any("failed to move audit entries" in line and str(there.second) in line
                          for node in cluster.nodes for line in node.log().splitlines()), "the failure at the second")
     assert status(cluster)["log"]["first"] == 1
 

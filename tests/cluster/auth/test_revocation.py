@@ -152,7 +152,7 @@ def test_files_that_were_refused_never_come_into_force(node):
     (node.dir / "crl").write_bytes(older)
     assert "older than the one in force" in reload(node, settings, check=False)["error"]
     cluster.strongroom("key", "rotate", "data")
-    wait_for(lambda: "going on with the old" in node.log().partition("stopped to start anew")[2], "a new start")
+    wait_for(lambda: "going on with the old" in node.log().partition("stopped; restarting")[2], "a new start")
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     assert connect(good, node.client_port) and not connect(lost, node.client_port)
     pki.node("n2")

@@ -235,7 +235,7 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     status = there.status()
     assert status["displaced"]
     wait_metric(there, 'prefix_conflict{target="far",type="full"} 1')
-    assert any("this one ships beside it" in node.log() for node in cluster.nodes)
+    assert any("using a separate prefix" in node.log() for node in cluster.nodes)
     assert "backups signed by another key" in cluster.strongroom("snapshot", "status").stdout
     for place in lost, status["place"]:
         subprocess.run([STRONGROOM, "verify", "--from", f"file://{there.target}", "--cluster", place],

@@ -134,10 +134,10 @@ def test_a_restore_stops_where_it_is_told_to(shipped):
 
     result = shipped.restore("--at", str(last + 1))
     assert result.returncode == 1
-    assert f"revision {last + 1} is not there: what is there ends at {last}" in result.stderr
+    assert f"revision {last + 1} is not available: the backups end at {last}" in result.stderr
     result = shipped.restore("--at", "2001-01-01T00:00:00Z")
     assert result.returncode == 1
-    assert "is before the oldest snapshot that is there" in result.stderr, result.stderr
+    assert "is before the oldest full backup" in result.stderr, result.stderr
     result = shipped.restore("--at", "yesterday")
     assert result.returncode == 2 and "a revision, or a time such as" in result.stderr
     for parallel in ("0", "33", "all", ""):
@@ -220,11 +220,11 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
                           check=True, capture_output=True, text=True)
     other.touch(mode=0o600)
     other.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group())
-    refused("is not sealed for recovery key", key=other)
+    refused("is not encrypted for recovery key", key=other)
     refused("No such file", key=shipped.path / "missing.key")
     refused("signed by", "--signed-by", "SHA256:" + "ab" * 32)
-    refused("there is nothing of cluster 00000000000000aa", "--cluster", "aa")
-    refused("is known to have been shipped", "--known", "1000000")
+    refused("there are no backups of cluster 00000000000000aa", "--cluster", "aa")
+    refused("is known to have been backed up", "--known", "1000000")
     archive = next(iter(shipped.target.glob("*/full/*.sra")))
     good = archive.read_bytes()
     archive.write_bytes(good[:-1])
@@ -234,13 +234,13 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
     archive.write_bytes(flipped)
     refused("edited: ")
     archive.unlink()
-    refused("is not there, although its manifest is")
+    refused("is missing, although its manifest exists")
     archive.write_bytes(good)
     (shipped.target / "00000000000000aa/full").mkdir(parents=True)
     for path in archive.parent.iterdir():
         shutil.copy(path, shipped.target / "00000000000000aa/full" / path.name)
-    refused("there are 2 clusters: say which one is meant")
-    refused("foreign: it is of cluster", "--cluster", "00000000000000aa")
+    refused("there are 2 clusters: specify which one")
+    refused("foreign: it belongs to cluster", "--cluster", "00000000000000aa")
     shutil.rmtree(shipped.target / "00000000000000aa")
 
     # What is damaged can be done without, as far as that goes.
@@ -255,7 +255,7 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
         assert (work / "lock").exists()
     result = shipped.restore("--salvage")
     assert result.returncode == 0, result.stderr
-    assert "truncated: " in result.stderr and "left out: what belongs to" in result.stdout
+    assert "truncated: " in result.stderr and "skipped: the backup of" in result.stdout
     assert f"revision {revision - 1}, written at" in result.stdout
 
 
@@ -292,7 +292,7 @@ def test_all_that_is_there_is_verified(shipped):
             (("--known", "0"), 2, "--known 0: this must be a number from 1 to"),
             (("--parallel", "33"), 2, "--parallel 33: this must be a number from 1 to 32"),
             (("more",), 2, "takes only options"),
-            (("--cluster", "00000000000000aa"), 1, "there is nothing of cluster 00000000000000aa"),
+            (("--cluster", "00000000000000aa"), 1, "there are no backups of cluster 00000000000000aa"),
             (("--signed-by", "SHA256:" + "ab" * 32), 1, "NOT ALL IS AS IT SHOULD BE")):
         result = verify(*words)
         assert (result.returncode, sentence in result.stderr) == (code, True), result.stderr

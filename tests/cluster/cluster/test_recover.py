@@ -122,12 +122,12 @@ def test_a_member_that_answers_forbids_it(ruins):
     with socket.create_server((third.address, third.peer_port)):
         result = recover(cluster, first, left)
         assert result.returncode == 1
-        assert f"something answers at {third.peer_address}" in result.stderr, result.stderr
+        assert f"member address {third.peer_address} accepts connections" in result.stderr, result.stderr
     second.start()
     wait_for(lambda: second.log().count('msg="storage open"') == 2, "it to hold its directory")
     result = recover(cluster, first, [Left(second)], "--i-know-they-are-gone")
     assert result.returncode == 1
-    assert "a strongroomd runs on it" in result.stderr, result.stderr
+    assert "in use by a running strongroomd" in result.stderr, result.stderr
     second.kill()
     assert not first.data_dir.exists()
 
@@ -168,7 +168,7 @@ def test_what_cannot_be_read_is_said(ruins):
     missing.data_dir = cluster.dir / "nothing"
     result = recover(cluster, first, [missing])
     assert result.returncode == 1
-    assert "there is no data directory" in result.stderr, result.stderr
+    assert "not a node's data directory" in result.stderr, result.stderr
 
 
 def check(node, *options):
@@ -182,7 +182,7 @@ def test_check_reads_everything(cluster):
         cluster.put(f"large/{i}", "x" * 20000, nodes=[node])
     wait_equal(cluster.nodes)
     result = check(node)
-    assert result.returncode == 1 and "a strongroomd runs on it" in result.stderr
+    assert result.returncode == 1 and "in use by a running strongroomd" in result.stderr
     assert node.stop() == 0
     result = check(node)
     assert result.returncode == 0, result.stderr

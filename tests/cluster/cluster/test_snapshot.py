@@ -23,7 +23,7 @@ def read_all(node):
 
 
 def adopted(node, times=1):
-    return node.log().count('msg="stopped to start anew"') >= times
+    return node.log().count('msg="stopped; restarting"') >= times
 
 
 def check_equal(cluster, node):

@@ -69,7 +69,7 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
     node.environment = {"CREDENTIALS_DIRECTORY": str(node.dir)}
     start_with(one_node, credential="master.key")
     stays = one_node.strongroom("key", "rewrap", check=False)
-    assert stays.returncode == 1 and "the master key stays" in stays.stderr and "restart" in stays.stderr
+    assert stays.returncode == 1 and "master key unchanged" in stays.stderr and "restart" in stays.stderr
     assert keys(one_node, "master")[0]["source"] == "encryption.master_key.credential"
     Page(one_node).says("encryption", "attention", "The master key of n1 is on its machine.")
     assert "systemd-run" in node.run_once("--check").stderr
@@ -95,7 +95,7 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
     keyring = (node.data_dir / "keyring").read_bytes()
     for text, reason in ((f"{good}; echo hunter2 >&2; exit 3", "exit code 3"), ("echo hunter2", "8 bytes"),
                          ("true", "0 bytes"), ("yes", "too much"), (f"{good};" * 5, "up to 4 lines"),
-                         ("head -c 32 /dev/urandom", "another master key each time")):
+                         ("head -c 32 /dev/urandom", "a different master key each time")):
         script.write_text(text)
         refused = one_node.strongroom("key", "rewrap", check=False)
         checked = node.run_once("--check")
@@ -123,7 +123,7 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     obstacle = keys(one_node, "master")[0]["obstacle"]
     Page(one_node).says("keys", "attention", f"The change of the master key of n1 does not go on: {obstacle}")
     write_keys(node.master_key_path, new := os.urandom(32), search.master_key(node))
-    wait_for(lambda: "a new master key wraps" in node.log(), "the new key")
+    wait_for(lambda: "keyring rewrapped" in node.log(), "the new key")
     assert search.data_keys(node, new)
     assert [one_node.strongroom("key", "rewrap", check=False).returncode for _ in range(2)] == [0, 1]
 

@@ -51,7 +51,7 @@ def assert_whole(cluster, records, load=None):
         with contextlib.closing(connect(node)) as client:
             assert all(client.get(key)[0] == value for key, value in records.items())
             assert all(int(client.get(key)[0]) >= value for key, value in (load.last if load else {}).items())
-        assert "is not taken" not in node.log()
+        assert "failed to install" not in node.log()
 
 
 def former(node):
@@ -117,7 +117,7 @@ def test_all_keys_change_under_load(three, record_property):
     assert len(audited.verify(three)) == 3
     for change in ("rewrap", "rotate", "destroy"):
         entries = audited.search(three, "--operation", f"keys.{change}")
-        assert set(re.findall(r"node=\w+(?= former=)", str(entries))) == {"node=n1", "node=n2", "node=n3"}
+        assert set(re.findall(r"node=\w+(?= previous=)", str(entries))) == {"node=n1", "node=n2", "node=n3"}
 
 
 def test_planned_stops_wait_for_the_restart_lock(three):
@@ -134,9 +134,9 @@ def test_planned_stops_wait_for_the_restart_lock(three):
 
     drained.start()
     assert terminated.wait_exit() == 0
-    assert "rule overridden" not in terminated.log() and "is in place" not in rotating.log()
+    assert "rule overridden" not in terminated.log() and "re-encrypted state installed" not in rotating.log()
     terminated.start()
-    wait_for(lambda: "resealed state is in place" in rotating.log(), "the rotation to continue")
+    wait_for(lambda: "re-encrypted state installed" in rotating.log(), "the rotation to continue")
 
 
 @soak
@@ -155,9 +155,9 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     wait_for((node.data_dir / "reencrypt" / "state" / "data.mdb").exists, "the copy to begin")
     node.kill()
     node.start()
-    wait_for(lambda: "cannot spare" in former(node).get("obstacle", ""), "the node to wait")
-    assert former(node)["state"] == "waiting" and "is in place" not in node.log()
-    assert "cannot spare" in three.strongroom("key", "wait", node.name, "--for", "1", check=False).stderr
+    wait_for(lambda: "cannot safely restart" in former(node).get("obstacle", ""), "the node to wait")
+    assert former(node)["state"] == "waiting" and "re-encrypted state installed" not in node.log()
+    assert "cannot safely restart" in three.strongroom("key", "wait", node.name, "--for", "1", check=False).stderr
     three.strongroom("key", "rotate", "data", node.name)  # its copy is of no use now
 
     hidden = node.master_key_path.rename(node.dir / "hidden")
@@ -165,7 +165,7 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     wait_for(lambda: "key file" in former(node).get("obstacle", ""), "the source to be missed")
     assert former(node)["state"] == "waiting"  # it keeps its copy, and does not stop
     hidden.rename(node.master_key_path)
-    wait_for(lambda: "resealed state is in place" in node.log(), "the exchange")
+    wait_for(lambda: "re-encrypted state installed" in node.log(), "the exchange")
     node.kill()
     node.start()
     wait_destroyed(three)
@@ -180,7 +180,7 @@ def test_crashes_at_any_moment(three):
     for node in three.nodes:
         node.encryption = {"data_key.max_age": "1ms"}  # one change follows the other
         reload(node, {})
-    marks = ["a new data key", "draining", "resealed state", "storage open", "destroyed"]
+    marks = ["data key rotated", "draining", "re-encrypted state", "storage open", "destroyed"]
     with Load(three.nodes, 4, 0, 0.005) as load:
         for mark in marks * 4:
             seen = {node: node.log().count(mark) for node in three.nodes}
@@ -274,7 +274,7 @@ def test_a_restore_follows_the_archive_secrets(one_node):
 
     one_node.strongroom("key", "rotate", "archive")
     second, old = keys(one_node, "archive")
-    assert (old["state"], old["fingerprint"]) == ("former", first["fingerprint"])
+    assert (old["state"], old["fingerprint"]) == ("retired", first["fingerprint"])
     assert second["fingerprint"] != first["fingerprint"] and second["due_ms"] > second["created_ms"] > 0
     wait_for(lambda: one_node.put("k", "last") or time.sleep(0.4) or len(keys(one_node, "archive")) > 2,
              "the secret to be used up")

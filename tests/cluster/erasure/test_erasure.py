@@ -183,10 +183,10 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     second.unlink()
     first.write_bytes(old_keys)  # they would bring her back
     assert "nor a newer one" in restore_anew(there, "--at", str(early)).stderr
-    assert "subjects' keys" in cluster.strongroom("verify", "--from", there.url, check=False).stdout
+    assert "subject keys" in cluster.strongroom("verify", "--from", there.url, check=False).stdout
     assert "4 whose keys are lost" in restore_anew(there, "--drop-keyless").stdout
     assert "3 whose keys are lost" in restore_anew(there, "--stale-keys", "--drop-keyless").stdout
-    assert "do not open 3 records" in restore_anew(there, "--stale-keys").stderr
+    assert "do not decrypt 3 records" in restore_anew(there, "--stale-keys").stderr
     first.unlink()
     second.write_bytes(new_keys)
 

@@ -187,7 +187,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     assert len(gone) > 10 and all(map(is_whole, cluster.nodes))
     put(first, b"ward/1", b"last")
     there.wait_shipped()
-    assert not any("cannot be restored" in node.log() for node in cluster.nodes)
+    assert not any("restore test failed" in node.log() for node in cluster.nodes)
     cluster.close()
     left = Investigator(there.key).read_target(there.target).read_node(third)
     assert left.opens(next(iter(kept))) and not any(map(left.opens, gone[:20]))

@@ -102,7 +102,7 @@ def check_start(cluster, node, what, expected):
     code = node.process.wait()
     last = node.log().splitlines()[-1]
     assert code in (EXIT_CORRUPT, EXIT_FAILED), f"{what}: {code}: {last}"
-    assert "cannot start" in last or "stopped serving" in last, f"{what}: {last}"
+    assert "failed to start" in last or "stopped serving" in last, f"{what}: {last}"
     assert code == EXIT_CORRUPT or any(word in last for word in (
         "keyring", "belongs to", "written by a newer version", "is not a Strongroom",
         "master key")), f"{what}: {last}"
@@ -192,11 +192,11 @@ def test_the_database_is_damaged_while_it_is_open(cluster):
     # Some changes of a page that is open make LMDB crash, which serves nothing wrong either.
     assert code in (EXIT_CORRUPT, EXIT_DISK, -signal.SIGSEGV, -signal.SIGABRT), code
     if code == EXIT_CORRUPT:
-        assert "strongroom rebuild" in node.log().splitlines()[-1]
+        assert "strongroom node rebuild" in node.log().splitlines()[-1]
     node.process = None
     cluster.put("goes-on", "1")
     refused = node.run_once()
-    assert refused.returncode == EXIT_CORRUPT and "cannot start" in refused.stderr
+    assert refused.returncode == EXIT_CORRUPT and "failed to start" in refused.stderr
 
 
 def test_the_database_is_cut_while_it_is_open(cluster):

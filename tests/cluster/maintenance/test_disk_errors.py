@@ -86,7 +86,7 @@ def test_a_disk_fails(failing, call, part, text, role):
         failing.fail(node, call, part)
         if "vote" in part:
             leader.kill()  # whoever is left has to vote
-        wait_end(node, EXIT_DISK, "stopped serving", text, "see to the disk")
+        wait_end(node, EXIT_DISK, "stopped serving", text, "check the disk")
         if "vote" in part:
             leader.start()
         workload.wait_writes(20)
@@ -120,7 +120,7 @@ def test_a_disk_that_cannot_be_read_at_start(failing):
     for part in ["keyring", "log/vote", "log/0", "state/data.mdb"]:
         failing.fail(node, "read", part)
         node.start()
-        wait_end(node, EXIT_DISK, "cannot start", "Input/output error", part.split("/")[0])
+        wait_end(node, EXIT_DISK, "failed to start", "Input/output error", part.split("/")[0])
     failing.heal(node)
     node.start()
     failing.wait_ready()

@@ -146,7 +146,7 @@ def test_one_node_has_no_space_at_all(disks, role):
 def test_a_start_on_a_full_disk_waits_for_space(one_node):
     """It says what is missing and where, and is no worse for having tried."""
     node = one_node.nodes[0]
-    waits = 'msg="the start waits for space"'
+    waits = 'msg="startup is waiting for disk space"'
     node.disk = Disk(node.dir / "disk")
     try:
         node.data_dir = node.disk.mountpoint / "data"
@@ -155,7 +155,7 @@ def test_a_start_on_a_full_disk_waits_for_space(one_node):
         node.start()
         wait_for(lambda: waits in node.log(), "it to say so")
         line = next(line for line in node.log().splitlines() if waits in line)
-        for words in (str(node.data_dir), "No space left on device", "make room"):
+        for words in (str(node.data_dir), "No space left on device", "free up"):
             assert words in line, line
         assert node.stop() == 0
         node.start()
@@ -190,7 +190,7 @@ def test_all_nodes_have_no_space(disks):
         for node in disks.nodes:
             node.start()
         for node in disks.nodes:
-            wait_for(lambda node=node: node.status() or "the start waits" in node.log(),
+            wait_for(lambda node=node: node.status() or "startup is waiting" in node.log(),
                      f"{node.name} to start")
             node.disk.empty()
         disks.wait_ready()

@@ -85,7 +85,7 @@ def test_damage_that_nobody_reads_ends_the_node_for_good(node):
     assert node.wait_exit() == EXIT_CORRUPT
     assert 'msg="stopped serving" reason="scrub of' in node.log()
     refused = node.run_once()
-    assert refused.returncode == EXIT_CORRUPT and "cannot start" in refused.stderr
+    assert refused.returncode == EXIT_CORRUPT and "failed to start" in refused.stderr
 
     flip()
     serve(node)

@@ -109,25 +109,25 @@ def test_wrong_missing_and_open_kek(one_node):
     node = born(one_node)
     other = new_kek(node)
     write_config(node, lambda c: c["encryption"]["master_key"].update(file=other))
-    expect_exit(node, 1, "cannot start", "keyring")
+    expect_exit(node, 1, "failed to start", "keyring")
     write_config(node, lambda c: c["encryption"]["master_key"].update(file=node.dir / "nowhere"))
-    expect_exit(node, 1, "cannot start", str(node.dir / "nowhere"))
+    expect_exit(node, 1, "failed to start", str(node.dir / "nowhere"))
     os.chmod(node.master_key_path, 0o444)
     node.write_config()
-    expect_exit(node, 1, "cannot start", str(node.master_key_path), "mode 444 lets others in")
+    expect_exit(node, 1, "failed to start", str(node.master_key_path), "mode 444 lets others in")
     os.chmod(node.master_key_path, 0o400)
     short = node.dir / "short-kek"
     short.write_text("abc")
     os.chmod(short, 0o400)
     write_config(node, lambda c: c["encryption"]["master_key"].update(file=short))
-    expect_exit(node, 1, "cannot start", "expected 32 bytes or 64 hexadecimal digits")
+    expect_exit(node, 1, "failed to start", "expected 32 bytes or 64 hexadecimal digits")
     expect_still_good(one_node, node)
 
 
 def test_data_of_another_cluster_and_member(one_node):
     node = born(one_node)
     write_config(node, lambda c: c["cluster"].update(name="other"))
-    expect_exit(node, 1, "cannot start", "belongs to another cluster", "cluster.name", r'as \"test\"')
+    expect_exit(node, 1, "failed to start", "belongs to another cluster", "cluster.name", r'as \"test\"')
     expect_still_good(one_node, node)
 
 
@@ -166,13 +166,13 @@ def test_data_of_a_newer_format(one_node):
     write(lines.replace("format=2", "format=1"))
     expect_exit(node, 1, "written by an earlier build", "etcdctl snapshot save", "strongroom cluster import-etcd")
     write(lines.replace("format=2", "format=3"))
-    expect_exit(node, 1, "cannot start", "has format 3, written by a newer version")
+    expect_exit(node, 1, "failed to start", "has format 3, written by a newer version")
     write(lines.replace("incompatible=0", "incompatible=8"))
-    expect_exit(node, 1, "cannot start", "uses features 0x8 that this version does not know")
+    expect_exit(node, 1, "failed to start", "uses features 0x8 that this version does not support")
     path.write_text("something else\n")
-    expect_exit(node, 1, "cannot start", "is not a Strongroom format file")
+    expect_exit(node, 1, "failed to start", "is not a Strongroom format file")
     path.write_text(lines.replace("started=1", "started=0") + text[text.index("crc32="):])
-    expect_exit(node, 4, "cannot start", "cut or damaged", "rebuild")
+    expect_exit(node, 4, "failed to start", "truncated or corrupt", "rebuild")
     path.write_text(text)
     expect_still_good(one_node, node)
 
@@ -183,7 +183,7 @@ def test_lost_parts(one_node, part):
     path = node.data_dir / part
     kept = node.dir / "kept"
     shutil.move(path, kept)
-    expect_exit(node, 4, "cannot start", "data_dir", "rebuild it from its peers")
+    expect_exit(node, 4, "failed to start", "data_dir", "rebuild it from its peers")
     if path.is_dir():
         shutil.rmtree(path)
     shutil.move(kept, path)
@@ -204,7 +204,7 @@ def test_damaged_keyring(one_node):
     os.chmod(path, 0o600)
     offset = path.stat().st_size // 2
     flip_byte(path, offset)
-    expect_exit(node, 1, "cannot start", "keyring")
+    expect_exit(node, 1, "failed to start", "keyring")
     flip_byte(path, offset)
     expect_still_good(one_node, node)
 
@@ -212,7 +212,7 @@ def test_damaged_keyring(one_node):
 def test_directory_in_use(one_node):
     node = one_node.nodes[0]
     one_node.start()
-    expect_exit(node, 1, "cannot start", "is in use by another strongroomd")
+    expect_exit(node, 1, "failed to start", "is in use by another strongroomd")
     one_node.still_serves()
 
 
@@ -220,11 +220,11 @@ def test_port_in_use(one_node):
     node = one_node.nodes[0]
     one_node.start()
     write_config(node, lambda c: c.update(data_dir=node.dir / "other-data"))
-    expect_exit(node, 1, "cannot start", "peer port", str(node.peer_port))
+    expect_exit(node, 1, "failed to start", "peer port", str(node.peer_port))
     write_config(node, lambda c: (c.update(data_dir=node.dir / "other-data"),
                                   c["peer"].update(listen=f"127.0.0.1:{free_port()}"),
                                   c["admin"].update(listen=f"127.0.0.1:{free_port()}")))
-    expect_exit(node, 1, "cannot start", "client port", str(node.client_port))
+    expect_exit(node, 1, "failed to start", "client port", str(node.client_port))
     one_node.still_serves()
 
 
@@ -232,11 +232,11 @@ def test_tls_files(one_node):
     node = one_node.nodes[0]
     missing = node.dir / "missing.crt"
     write_config(node, lambda c: c["client"]["tls"].update(certificate=missing))
-    expect_exit(node, 1, "cannot start", str(missing))
+    expect_exit(node, 1, "failed to start", str(missing))
     one_node.pki.client("other")
     write_config(node, lambda c: c["client"]["tls"].update(
         private_key=one_node.pki.path("other.key")))
-    expect_exit(node, 1, "cannot start", "client port")
+    expect_exit(node, 1, "failed to start", "client port")
 
 
 # ---- The command line ----

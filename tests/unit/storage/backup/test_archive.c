@@ -157,7 +157,7 @@ static void a_header_is_seen_without_keys(void **state)
     archive.data[8 + 3] = 2;
     archive.data[8 + 4 + 4] = 1; /* an incompatible feature */
     assert_int_equal(sr_archive_peek(archive.data, archive.size, &header, &err), SR_FORMAT);
-    assert_string_equal(err.text, "an archive of format 2, features 0x1000000");
+    assert_string_equal(err.text, "unsupported archive format 2, features 0x1000000");
     sr_buf_close(&archive);
 }
 
@@ -319,7 +319,7 @@ static void harm_around_the_ends_of_pieces_is_refused(void **state)
         is_refused(&cut);
     }
     cut.size = start + 2 * PIECE_BYTES;
-    is_refused_as(&cut, "read an archive: piece 2: it is cut");
+    is_refused_as(&cut, "read an archive: block 2: it is truncated");
     sr_buf_close(&cut);
     sr_buf_close(&archive);
 }
@@ -344,29 +344,29 @@ static void pieces_have_their_places(void **state)
     struct sr_err err = {0};
 
     swap(pieces, pieces + PIECE_BYTES, PIECE_BYTES); /* reordered */
-    is_refused_as(&archive, "read an archive: piece 0: authentication failed");
+    is_refused_as(&archive, "read an archive: block 0: authentication failed");
     swap(pieces, pieces + PIECE_BYTES, PIECE_BYTES);
     swap(pieces + PIECE_BYTES, other.data + start + PIECE_BYTES, PIECE_BYTES); /* of another one */
-    is_refused_as(&archive, "read an archive: piece 1: authentication failed");
-    is_refused_as(&other, "read an archive: piece 1: authentication failed");
+    is_refused_as(&archive, "read an archive: block 1: authentication failed");
+    is_refused_as(&other, "read an archive: block 1: authentication failed");
     swap(pieces + PIECE_BYTES, other.data + start + PIECE_BYTES, PIECE_BYTES);
     swap(archive.data, other.data, start); /* all pieces of another one */
-    is_refused_as(&archive, "read an archive: piece 0: authentication failed");
+    is_refused_as(&archive, "read an archive: block 0: authentication failed");
     swap(archive.data, other.data, start);
     pieces[PIECE_BYTES] |= 0x80; /* the last one, says who wants to cut it there */
     archive.size = start + 2 * PIECE_BYTES;
-    is_refused_as(&archive, "read an archive: piece 1: authentication failed");
+    is_refused_as(&archive, "read an archive: block 1: authentication failed");
     pieces[PIECE_BYTES] &= 0x7f;
 
     struct sr_buf without = {0}; /* one is missing */
     sr_buf_append(&without, other.data, start + PIECE_BYTES);
     sr_buf_append(&without, other.data + start + 2 * PIECE_BYTES,
                   other.size - start - 2 * PIECE_BYTES);
-    is_refused_as(&without, "read an archive: piece 1: authentication failed");
+    is_refused_as(&without, "read an archive: block 1: authentication failed");
     sr_buf_clear(&without); /* one is there twice */
     sr_buf_append(&without, other.data, start + PIECE_BYTES);
     sr_buf_append(&without, other.data + start, other.size - start);
-    is_refused_as(&without, "read an archive: piece 1: authentication failed");
+    is_refused_as(&without, "read an archive: block 1: authentication failed");
     sr_buf_close(&without);
     fixture_ok(archive_verify(archive_of(&other), &info, &err), &err);
     sr_buf_close(&archive);
@@ -382,13 +382,13 @@ static void what_is_joined_is_refused(void **state)
     struct sr_buf b = archive_full(fixture, &info);
     struct sr_buf joined = copy_of(&a);
     sr_buf_append(&joined, b.data, b.size);
-    is_refused_as(&joined, "read an archive: there is something behind its end");
+    is_refused_as(&joined, "read an archive: trailing data after its end");
     joined.size = a.size;
     sr_buf_append(&joined, b.data + header_size(&b), b.size - header_size(&b));
-    is_refused_as(&joined, "read an archive: there is something behind its end");
+    is_refused_as(&joined, "read an archive: trailing data after its end");
     joined.size = a.size;
     sr_buf_append_u8(&joined, 0);
-    is_refused_as(&joined, "read an archive: there is something behind its end");
+    is_refused_as(&joined, "read an archive: trailing data after its end");
     sr_buf_close(&joined);
     sr_buf_close(&a);
     sr_buf_close(&b);
@@ -468,11 +468,11 @@ static void another_frame_than_one_of_zstd_is_refused(void **state)
     for (size_t i = 0; i < sizeof(frames) / sizeof(frames[0]); i++) {
         struct sr_buf archive =
             seal_frame(&header, (struct sr_bytes){frames[i], sizeof(frames[i])});
-        is_refused_as(&archive, "read an archive: piece 0: it does not begin a frame of zstd");
+        is_refused_as(&archive, "read an archive: block 0: it does not start with a zstd frame");
         sr_buf_close(&archive);
     }
     struct sr_buf archive = seal_frame(&header, (struct sr_bytes){frames[0], 3});
-    is_refused_as(&archive, "read an archive: piece 0: it does not begin a frame of zstd");
+    is_refused_as(&archive, "read an archive: block 0: it does not start with a zstd frame");
     sr_buf_close(&archive);
 }
 

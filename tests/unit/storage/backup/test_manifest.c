@@ -323,7 +323,7 @@ static void a_foreign_one_is_refused(void **state)
     struct sr_err err = {0};
     struct sr_manifest_expect expect = {.cluster_id = CLUSTER + 1};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
-    assert_text(err, "foreign: it is of cluster 1234abcd00000001, not of 1234abcd00000002");
+    assert_text(err, "foreign: it belongs to cluster 1234abcd00000001, not to 1234abcd00000002");
     expect = (struct sr_manifest_expect){.target = "here"};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "foreign: it was made for target elsewhere, not for here");
@@ -352,13 +352,13 @@ static void a_swapped_one_is_refused(void **state)
     struct sr_err err = {0};
     struct sr_manifest_expect expect = {.name = "1234abcd00000001/full/0000000003-40.srm"};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
-    assert_text(err, "swapped: it is 1234abcd00000001/full/0000000004-40.srm, put in the");
+    assert_text(err, "swapped: it is 1234abcd00000001/full/0000000004-40.srm, stored under the");
     expect.name = "1234abcd00000001/incremental/0000000004-40.srm";
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "swapped: ");
     expect = (struct sr_manifest_expect){.sha256 = other.sha256};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
-    assert_text(err, "swapped: it is another one of sequence 4 than the one that is known");
+    assert_text(err, "swapped: it differs from the known manifest of sequence 4");
     sr_buf_close(&file.bytes);
     sr_buf_close(&other.bytes);
 }
@@ -370,13 +370,14 @@ static void a_stale_one_is_refused(void **state)
     struct sr_err err = {0};
     struct sr_manifest_expect expect = {.name = "1234abcd00000001/full/0000000009-90.srm"};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
-    assert_text(err, "stale: it is the older 1234abcd00000001/full/0000000004-40.srm, put in");
+    assert_text(err,
+                "stale: it is the older 1234abcd00000001/full/0000000004-40.srm, stored under");
     expect = (struct sr_manifest_expect){.sequence_min = 5};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "stale: its sequence is 4, and 5 is known to exist");
     expect = (struct sr_manifest_expect){.revision_min = 41};
     assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
-    assert_text(err, "stale: it ends at revision 40, and 41 is known to have been shipped");
+    assert_text(err, "stale: it ends at revision 40, and 41 is known to have been backed up");
     sr_buf_close(&file.bytes);
 }
 
@@ -474,7 +475,7 @@ static void an_impossible_one_is_refused(void **state)
                          SR_INVALID);
         assert_int_equal(out.size, 0);
         assert_int_equal(sign_packed(manifest, &err), SR_CORRUPT);
-        assert_text(err, "impossible: ");
+        assert_text(err, "malformed: ");
         sr_manifest_builder_close(&draft);
     }
 }
@@ -493,7 +494,7 @@ static void a_newer_one_is_not_half_understood(void **state)
     good(sign_packed(&draft.manifest, &err), &err);
     draft.manifest.incompatible = 1;
     assert_int_equal(sign_packed(&draft.manifest, &err), SR_FORMAT);
-    assert_text(err, "it is of format 2 with features 0x1, which this version does not know");
+    assert_text(err, "it has format 2 with features 0x1, which this version does not support");
     draft.manifest.incompatible = 0;
     draft.manifest.format = 3;
     assert_int_equal(sign_packed(&draft.manifest, &err), SR_FORMAT);
@@ -504,7 +505,7 @@ static void a_newer_one_is_not_half_understood(void **state)
     draft.manifest.base.n_unknown_fields = 1;
     draft.manifest.base.unknown_fields = &unknown;
     assert_int_equal(sign_packed(&draft.manifest, &err), SR_FORMAT);
-    assert_text(err, "a field that this version does not know");
+    assert_text(err, "a field that this version does not support");
     draft.manifest.base.n_unknown_fields = 0;
     sr_manifest_builder_close(&draft);
 }
@@ -522,7 +523,7 @@ static void an_archive_must_be_its_own(void **state)
     info.header.id[3] ^= 1;
     assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REJECTED);
     assert_text(err, "swapped: 1234abcd00000001/full/0000000007-70.sra is not the archive of "
-                     "its manifest: it has another id");
+                     "its manifest: archive ID mismatch");
     info = world.info;
     info.header.cluster_id++;
     assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REJECTED);
@@ -535,11 +536,11 @@ static void an_archive_must_be_its_own(void **state)
     info = world.info;
     info.keyed_content[0] ^= 1;
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);
-    assert_text(err, "it has another content");
+    assert_text(err, "content mismatch");
     info = world.info;
     info.keyed_state[31] ^= 1;
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);
-    assert_text(err, "it has another state hash");
+    assert_text(err, "state hash mismatch");
 
     uint8_t sha256[32];
     uint64_t size = world.digests.bytes;
@@ -547,7 +548,7 @@ static void an_archive_must_be_its_own(void **state)
     good(sr_manifest_check_object(manifest, size, sha256, &err), &err);
     assert_int_equal(sr_manifest_check_object(manifest, size - 1, sha256, &err), SR_CORRUPT);
     assert_text(err, "truncated: 1234abcd00000001/full/0000000007-70.sra has 16777220 bytes, "
-                     "its manifest says 16777221");
+                     "but its manifest records 16777221");
     assert_int_equal(sr_manifest_check_object(manifest, size + 1, sha256, &err), SR_CORRUPT);
     assert_text(err, "edited: ");
     sha256[9] ^= 1;
@@ -708,7 +709,8 @@ static void a_chain_with_a_hole_is_refused(void **state)
         shelf_open(&shelf, 1u << holes[i]);
         assert_int_equal(sr_manifest_chain_check(shelf.list, shelf.count, &chain, &err),
                          SR_CORRUPT);
-        (void)snprintf(text, sizeof(text), "truncated: changes %u are missing", holes[i] + 1);
+        (void)snprintf(text, sizeof(text), "truncated: incremental backup %u is missing",
+                       holes[i] + 1);
         assert_text(err, text);
         shelf_put_back(&shelf);
     }
@@ -728,7 +730,7 @@ static void a_chain_of_others_is_refused(void **state)
     shelf.files[4] = changes_of(5, &shelf.files[3], 1);
     shelf_open(&shelf, 0);
     assert_int_equal(sr_manifest_chain_check(shelf.list, shelf.count, &chain, &err), SR_CORRUPT);
-    assert_text(err, "reordered: manifest 6 follows another manifest 5 than the one that is there");
+    assert_text(err, "reordered: manifest 6 follows a different manifest 5 than the stored one");
     /* Two of one sequence. */
     struct file twice = changes_of(6, &shelf.files[4], 1);
     shelf.list[shelf.count++] = opened(&twice);
@@ -809,7 +811,7 @@ static void full_archives_are_those_that_the_newest_names(void **state)
     struct sr_manifest_chain chain;
     struct sr_err err = {0};
     assert_int_equal(sr_manifest_chain_check(shelf.list, shelf.count, &chain, &err), SR_CORRUPT);
-    assert_text(err, "reordered: manifest 6 follows another manifest 3");
+    assert_text(err, "reordered: manifest 6 follows a different manifest 3");
     shelf_close(&shelf);
 }
 
@@ -931,7 +933,7 @@ static void a_proof_is_of_who_may_prove(void **state)
     assert_int_equal(sr_test_result_open(bytes, CLUSTER + 1,
                                          (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
                      SR_REJECTED);
-    assert_text(err, "foreign: it is of cluster");
+    assert_text(err, "foreign: it belongs to cluster");
     for (size_t bit = 0; bit < file.size * 8; bit++) {
         file.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
         assert_int_equal(

@@ -166,7 +166,7 @@ static void test_it_stops_when_told_to(void **state)
         prepare(&calls);
         calls.stop_at = 10;
         assert_int_equal(run(&calls, targets, CALLS_MAX, &failed, &err), SR_CLOSED);
-        assert_string_equal(err.text, "it is to stop");
+        assert_string_equal(err.text, "canceled");
         assert_int_equal(failed, CALLS_MAX);
         while (begun < CALLS_MAX && atomic_load(&calls.called[begun]) == 1) {
             begun++;

@@ -40,7 +40,7 @@ static int64_t reached(struct world *world, uint64_t time_ms, bool told)
     struct staging staging;
     staging_open(&staging, world, &wish);
     int64_t revision = staging_run(&staging).staged.revision;
-    assert_int_equal(shipped_has_note(staging.plan, "clocks ran backwards"), told);
+    assert_int_equal(shipped_has_note(staging.plan, "clocks ran backward"), told);
     staging_close(&staging);
     return revision;
 }
@@ -124,7 +124,7 @@ static void test_the_only_snapshot_has_the_deletion(void **state)
     struct sr_restore_options wish = {.time_ms = good_ms};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->step_count, 1);
-    assert_true(shipped_has_note(plan, "may have what was written later"));
+    assert_true(shipped_has_note(plan, "may contain later writes"));
     sr_plan_free(plan);
     world_close(world);
 }

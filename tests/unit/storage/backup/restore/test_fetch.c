@@ -217,7 +217,7 @@ static void test_another_length_on_the_target_is_refused(void **state)
     check_refused(large, SR_CORRUPT, "edited: ");
     reset(large);
     shipped_remove(large->world, large->name);
-    check_refused(large, SR_NOT_FOUND, "is not there, although its manifest is");
+    check_refused(large, SR_NOT_FOUND, "is missing, although its manifest exists");
     sr_buf_close(&longer);
 }
 
@@ -275,7 +275,7 @@ static void test_it_stops_when_told_to_and_goes_on(void **state)
     large->fetch.stopping = &stopping;
     large->fetch.progress = stop;
     large->fetch.arg = &at;
-    check_refused(large, SR_CLOSED, "it is to stop");
+    check_refused(large, SR_CLOSED, "canceled");
     assert_in_range(large->fetch.fetched_bytes, at, 2 * GROUP);
     large->fetch.fetched_bytes = 0;
     large->fetch.kept_bytes = 0;

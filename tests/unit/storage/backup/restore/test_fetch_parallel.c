@@ -181,7 +181,7 @@ static void test_the_same_plan(void **state)
     struct sr_restore_options first = {.sequence = 1};
     assert_int_equal(check_same(far, &first, ""), SR_OK);
     struct sr_restore_options beyond = {.revision = all->revision + 1};
-    assert_int_equal(check_same(far, &beyond, "is not there: what is there"), SR_NOT_FOUND);
+    assert_int_equal(check_same(far, &beyond, "is not available: the backups"), SR_NOT_FOUND);
 }
 
 /* What is behind the end is not fetched: at most what is ahead, and none that a name excludes. */
@@ -241,7 +241,7 @@ static void test_the_same_is_said_of_what_is_wrong(void **state)
     }
     struct sr_buf gone = shipped_read(far->world, early);
     shipped_remove(far->world, early);
-    assert_int_equal(check_same(far, &anything, "truncated: changes"), SR_CORRUPT);
+    assert_int_equal(check_same(far, &anything, "truncated: incremental backup"), SR_CORRUPT);
     assert_int_equal(check_same(far, &salvage, ""), SR_OK);
     shipped_write(far->world, early, gone.data, gone.size);
     sr_buf_close(&gone);
@@ -296,7 +296,7 @@ static void test_large_ones(void **state)
         shipped_write(far->world, name, large, sizeof(large) - (i % 4 == 0 ? 0 : 1));
     }
     name_at(far, 10, name);
-    assert_int_equal(check_same(far, &anything, "edited: it is larger than any"), SR_CORRUPT);
+    assert_int_equal(check_same(far, &anything, "edited: it exceeds the maximum size"), SR_CORRUPT);
     assert_int_equal(check_same(far, &salvage, ""), SR_OK);
     for (int i = 0; i < LARGE; i++) {
         name_at(far, 10 + i, name);

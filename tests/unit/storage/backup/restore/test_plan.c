@@ -74,10 +74,9 @@ static void test_every_revision_has_a_way(void **state)
         sr_plan_free(plan);
     }
     struct sr_restore_options before = {.revision = first - 1};
-    shipped_refused(world, &before, SR_NOT_FOUND,
-                    "that revision is before the oldest snapshot that is there");
+    shipped_refused(world, &before, SR_NOT_FOUND, "that revision is before the oldest full backup");
     struct sr_restore_options beyond = {.revision = all->revision + 1};
-    shipped_refused(world, &beyond, SR_NOT_FOUND, "is not there: what is there ends at");
+    shipped_refused(world, &beyond, SR_NOT_FOUND, "is not available: the backups end at");
     sr_plan_free(all);
     world_close(world);
 }
@@ -100,11 +99,11 @@ static void test_every_second_has_a_way(void **state)
         sr_plan_free(plan);
     }
     struct sr_restore_options before = {.time_ms = first - 1};
-    shipped_refused(world, &before, SR_NOT_FOUND, "is before the oldest snapshot that is there");
+    shipped_refused(world, &before, SR_NOT_FOUND, "is before the oldest full backup");
     struct sr_restore_options later = {.time_ms = all->newest_ms + HOUR};
     struct sr_plan *plan = shipped_plan_ok(world, &later);
     assert_int_equal(plan->revision, all->revision);
-    assert_true(shipped_has_note(plan, "nothing was shipped between"));
+    assert_true(shipped_has_note(plan, "nothing was backed up between"));
     sr_plan_free(plan);
     sr_plan_free(all);
     world_close(world);
@@ -121,7 +120,7 @@ static void test_one_snapshot_is_asked_for(void **state)
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
     wish.sequence = 9;
-    shipped_refused(world, &wish, SR_NOT_FOUND, "snapshot 9 is not there");
+    shipped_refused(world, &wish, SR_NOT_FOUND, "full backup 9 does not exist");
     world_close(world);
 }
 
@@ -131,13 +130,13 @@ static void test_nothing_is_there(void **state)
     struct sr_restore_options wish = {.cluster_id = 0xaa};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    shipped_refused(world, &anything, SR_NOT_FOUND, "there is nothing that a cluster has shipped");
-    shipped_refused(world, &wish, SR_NOT_FOUND, "there is nothing of cluster 00000000000000aa");
+    shipped_refused(world, &anything, SR_NOT_FOUND, "there are no backups");
+    shipped_refused(world, &wish, SR_NOT_FOUND, "there are no backups of cluster 00000000000000aa");
     world_run(world, MINUTE, SECOND);
     ship_changes(world, 3);
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     shipped_remove(world, name);
-    shipped_refused(world, &anything, SR_NOT_FOUND, "there is no snapshot of cluster");
+    shipped_refused(world, &anything, SR_NOT_FOUND, "there is no full backup of cluster");
     world_close(world);
 }
 
@@ -164,13 +163,13 @@ static void test_several_clusters(void **state)
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     (void)snprintf(copy, sizeof(copy), "00000000000000aa%s", strchr(name, '/'));
     copy_as(world, name, copy);
-    shipped_refused(world, &anything, SR_INVALID, "there are 2 clusters: say which one is meant");
+    shipped_refused(world, &anything, SR_INVALID, "there are 2 clusters: specify which one");
     struct sr_restore_options wish = {.cluster_id = FIXTURE_CLUSTER};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->full_count, 2);
     sr_plan_free(plan);
     wish.cluster_id = 0xaa;
-    shipped_refused(world, &wish, SR_REJECTED, "foreign: it is of cluster 00000000000000c1");
+    shipped_refused(world, &wish, SR_REJECTED, "foreign: it belongs to cluster 00000000000000c1");
     world_close(world);
 }
 
@@ -193,7 +192,7 @@ static void test_who_has_signed(void **state)
     wish = (struct sr_restore_options){.revision_min = all->revision};
     sr_plan_free(shipped_plan_ok(world, &wish));
     wish.revision_min++;
-    shipped_refused(world, &wish, SR_REJECTED, "stale: all that is there ends at revision");
+    shipped_refused(world, &wish, SR_REJECTED, "stale: the backups end at revision");
     sr_plan_free(all);
     world_close(world);
 }
@@ -292,7 +291,7 @@ static void test_a_snapshot_that_is_gone(void **state)
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     shipped_remove(world, name);
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
-    assert_true(shipped_has_note(plan, "pruned since, or taken away"));
+    assert_true(shipped_has_note(plan, "were pruned or deleted"));
     assert_int_equal(plan->full_count, 1);
     sr_plan_free(plan);
     world_close(world);
@@ -309,7 +308,7 @@ static void test_changes_that_are_gone(void **state)
     int64_t left = until_of(all->steps[all->step_count - 3]);
     shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, name);
     shipped_remove(world, name);
-    shipped_refused(world, &anything, SR_CORRUPT, "truncated: changes");
+    shipped_refused(world, &anything, SR_CORRUPT, "truncated: incremental backup");
     struct sr_plan *plan = shipped_plan_ok(world, &salvage);
     check_steps(plan);
     assert_int_equal(plan->revision, left);
@@ -339,7 +338,7 @@ static void test_salvage_leaves_out_what_is_damaged(void **state)
     check_steps(plan); /* from the first snapshot on, nothing is lost */
     assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
-    assert_true(shipped_has_note(plan, "left out: manifest"));
+    assert_true(shipped_has_note(plan, "skipped: manifest"));
     sr_plan_free(plan);
     sr_buf_close(&file);
     world_close(world);
@@ -359,7 +358,7 @@ static void test_salvage_goes_without_damaged_archives(void **state)
     check_steps(plan);
     assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, all->revision);
-    assert_true(shipped_has_note(plan, "is damaged"));
+    assert_true(shipped_has_note(plan, "is corrupt"));
     sr_plan_free(plan);
     salvage.excluded_count = 2;
     plan = shipped_plan_ok(world, &salvage);
@@ -409,9 +408,9 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
     assert_int_equal(plan->revision, before);
     sr_plan_free(plan);
     wish.revision = before + 20;
-    shipped_refused(world, &wish, SR_NOT_FOUND, "were never shipped, or are gone");
+    shipped_refused(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
     wish = (struct sr_restore_options){.time_ms = before_ms + SECOND / 2};
-    shipped_refused(world, &wish, SR_NOT_FOUND, "were never shipped, or are gone");
+    shipped_refused(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
     wish =
         (struct sr_restore_options){.sequence = 1}; /* a restore test of it goes as far as it can */
     plan = shipped_plan_ok(world, &wish);
@@ -575,7 +574,7 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 9, until_of(oldest), SR_OBJECT_MANIFEST,
                    theirs);
     shipped_write(world, theirs, file.data, file.size);
-    shipped_refused(world, &anything, SR_REJECTED, "--signed-by says which one is meant");
+    shipped_refused(world, &anything, SR_REJECTED, "choose one with --signed-by");
     struct sr_restore_options wish = {.signed_by = all->fingerprint};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->full_count, 2);
@@ -598,7 +597,7 @@ static void test_for_whom_it_is_sealed(void **state)
     fixture_ok(sr_recovery_generate(&other, &err), &err);
     fixture_ok(sr_plan_check_key(plan, &world->recovery->public_half, &err), &err);
     assert_int_equal(sr_plan_check_key(plan, &other->public_half, &err), SR_KEY);
-    assert_non_null(strstr(err.text, "is not sealed for recovery key"));
+    assert_non_null(strstr(err.text, "is not encrypted for recovery key"));
     sr_recovery_private_free(other);
     sr_plan_free(plan);
     world_close(world);

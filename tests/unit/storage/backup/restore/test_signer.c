@@ -79,7 +79,7 @@ static void test_what_was_shipped_before_is_restored(void **state)
     assert_string_equal(plan->fingerprint, old);
     assert_int_equal(plan->full_count, 2);
     assert_true(plan->revision < sr_store_revision(world->fixture.store));
-    assert_true(shipped_has_note(plan, "WHAT WAS ASKED FOR IS OLD"));
+    assert_true(shipped_has_note(plan, "THE REQUESTED SIGNER IS RETIRED"));
     assert_true(shipped_has_note(plan, present));
     sr_plan_free(plan);
     world_close(world);
@@ -246,7 +246,7 @@ static void test_a_snapshot_in_the_place_of_one_that_is_gone(void **state)
     shipped_remove(world, name);
     struct sr_restore_options wish = {.revision = until_of(all->full[1]) - 1};
     forge(world, all->full[0]->body, 0, all->full[0]->body->sequence, until_of(all->full[0]));
-    shipped_refused(world, &wish, SR_NOT_FOUND, "is before the oldest snapshot");
+    shipped_refused(world, &wish, SR_NOT_FOUND, "is before the oldest full backup");
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 2);
     assert_true(shipped_has_note(plan, "which a removed member has"));
@@ -342,7 +342,7 @@ static void test_another_successor(void **state)
     fixture_ok(sr_ed25519_public(own, key, &err), &err);
     fixture_ok(sr_rotation_chain_sign(old, key, said->retired_keys[0]->signature.data, &err), &err);
     forge(world, said, 55, 99, all->revision + 1000);
-    shipped_refused(world, &anything, SR_REJECTED, "--signed-by says which one is meant");
+    shipped_refused(world, &anything, SR_REJECTED, "choose one with --signed-by");
     expect_all(world, all->fingerprint);
     sr_plan_free(all);
     world_close(world);

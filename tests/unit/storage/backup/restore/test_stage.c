@@ -240,7 +240,7 @@ static void test_it_stops_when_told_to(void **state)
         staging.stage.stopping = &stopping;
         staging.stage.progress = stop;
         staging.stage.arg = &number;
-        check_refused(&staging, SR_CLOSED, "it is to stop");
+        check_refused(&staging, SR_CLOSED, "canceled");
         staging_close(&staging);
     }
     world_close(world);

@@ -519,11 +519,12 @@ static void what_does_not_follow_is_refused(void **state)
     struct sr_staged *staged = archive_staged(&options);
     assert_int_equal(sr_staged_finish(staged, &result, &err), SR_AGAIN);
     refused(staged, &chain.archives[1],
-            "stage an archive: changes need a full archive before them");
+            "stage an archive: an incremental backup needs a full one before it");
     fixture_ok(archive_stage(staged, &chain.archives[0], &err), &err);
-    refused(staged, &chain.archives[3], "stage an archive: there is a full archive already");
+    refused(staged, &chain.archives[3], "stage an archive: a full backup is already staged");
     refused(staged, &chain.archives[2],
-            "stage an archive: it begins after revision 3, and only 2 is there: changes between "
+            "stage an archive: it starts after revision 3, but only 2 is staged: the changes in "
+            "between "
             "are missing");
     fixture_ok(archive_stage(staged, &chain.archives[1], &err), &err);
     fixture_ok(archive_stage(staged, &chain.archives[2], &err), &err); /* nothing new */
@@ -538,7 +539,7 @@ static void what_does_not_follow_is_refused(void **state)
     options.from_cluster_id++;
     staged = archive_staged(&options);
     refused(staged, &chain.archives[0],
-            "stage an archive: it is of cluster 00000000000000c1, not of 00000000000000c2");
+            "stage an archive: it belongs to cluster 00000000000000c1, not to 00000000000000c2");
     sr_staged_close(staged);
     fixture_close(&target);
 
@@ -547,7 +548,7 @@ static void what_does_not_follow_is_refused(void **state)
     options.until_revision = 3;
     staged = archive_staged(&options);
     refused(staged, &chain.archives[3],
-            "stage an archive: it is of revision 4, and only 3 is wanted: take an earlier one");
+            "stage an archive: it has revision 4, but only 3 is requested: use an earlier one");
     fixture_ok(archive_stage(staged, &chain.archives[0], &err), &err);
     assert_false(sr_staged_is_complete(staged));
     fixture_ok(archive_stage(staged, &chain.archives[1], &err), &err);
@@ -696,15 +697,15 @@ static void what_no_store_writes_is_refused(void **state)
         int rc = put_made(staged, &chunk, &data, &err);
         assert_int_equal(rc, what == 1 ? SR_CORRUPT : SR_OK);
         if (what == 1) {
-            assert_string_equal(err.text, "stage an archive: revision 3 changes a name twice");
+            assert_string_equal(err.text, "stage an archive: revision 3 changes a key twice");
         }
         if (what == 2) { /* numbers that come to an end */
             struct sr_dedup_entry item = {.number = UINT64_MAX, .revision = 3};
             sr_buf_append_u8(&data, SR_SNAPSHOT_REQUESTS);
             sr_snapshot_request_pack(&item, &data);
             assert_int_equal(put_made(staged, &chunk, &data, &err), SR_CORRUPT);
-            assert_string_equal(err.text, "stage an archive: chunk 3: remembered request -1 has no "
-                                          "place there");
+            assert_string_equal(
+                err.text, "stage an archive: chunk 3: deduplication entry -1 is out of order");
         }
         sr_buf_close(&data);
         sr_staged_close(staged);
@@ -727,8 +728,9 @@ static void revisions_do_not_run_out(void **state)
     options.revision_bump = 1000;
     struct sr_staged *staged = archive_staged(&options);
     assert_int_equal(sr_staged_begin(staged, &header, &err), SR_REJECTED);
-    assert_string_equal(err.text, "stage an archive: after revision 9223372036854774807 there are "
-                                  "not 1000 more");
+    assert_string_equal(
+        err.text,
+        "stage an archive: revision 9223372036854774807 would overflow with a bump of 1000");
     header.revision--;
     fixture_ok(sr_staged_begin(staged, &header, &err), &err);
     sr_staged_close(staged);
@@ -806,7 +808,8 @@ static void what_is_staged_is_read_back(void **state)
     /* One byte more than what is there. */
     fixture_ok(sr_staged_sum(staged, "x", 1, &err), &err);
     assert_int_equal(sr_staged_finish(staged, &result, &err), SR_CORRUPT);
-    assert_string_equal(err.text, "stage an archive: what was read back is not what was put");
+    assert_string_equal(err.text,
+                        "stage an archive: the data read back differs from the data written");
     assert_int_equal(sr_staged_finish(staged, &result, &err), SR_CLOSED);
     sr_staged_close(staged);
     fixture_close(&target);
@@ -830,7 +833,7 @@ static void reading_it_back_can_be_stopped(void **state)
     chain_stage(&chain, staged);
     atomic_store(&stopping, true);
     assert_int_equal(sr_staged_finish(staged, &result, &err), SR_CLOSED);
-    assert_string_equal(err.text, "stage an archive: it was stopped");
+    assert_string_equal(err.text, "stage an archive: canceled");
     sr_staged_close(staged);
     fixture_close(&target);
     chain_close(&chain);

@@ -189,7 +189,7 @@ static void test_who_signed_and_how_far(void **state)
     verify.options.revision_min++;
     look_ok(far, &verify);
     assert_int_equal(far->verified.faults, 1);
-    assert_true(shipped_has_note(far->verified.plan, "stale: all that is there ends at"));
+    assert_true(shipped_has_note(far->verified.plan, "stale: the backups end at"));
     struct sr_err err = {0};
     verify.options.cluster_id = FIXTURE_CLUSTER + 1;
     assert_int_equal(look(far, &verify, &err), SR_NOT_FOUND);
@@ -223,9 +223,9 @@ static void test_any_object(void **state)
         const size_t places[] = {0, file.size / 2, file.size - 1};
         for (size_t k = 0; k < 3; k++) {
             flip(far, name, places[k]);
-            expect_fault(far, i % 4 < 2 ? "edited: " : "left out: manifest");
+            expect_fault(far, i % 4 < 2 ? "edited: " : "skipped: manifest");
             shipped_write(far->world, name, file.data, places[k]);
-            expect_fault(far, i % 4 < 2 ? "truncated: " : "left out: manifest");
+            expect_fault(far, i % 4 < 2 ? "truncated: " : "skipped: manifest");
             shipped_write(far->world, name, file.data, file.size);
         }
         sr_buf_append_u8(&file, 0);
@@ -264,7 +264,7 @@ static void test_a_group_within(void **state)
     expect_good(far);
     name_of(far, SR_ARCHIVE_FULL, SR_OBJECT_ARCHIVE, -1, name);
     flip(far, name, SR_ARCHIVE_GROUP_BYTES + 5);
-    expect_fault(far, "other bytes between 8388608 and 16777216");
+    expect_fault(far, "its manifest between bytes 8388608 and 16777216");
     flip(far, name, SR_ARCHIVE_GROUP_BYTES + 5);
     struct sr_buf file = shipped_read(far->world, name);
     assert_true(file.size > 2 * SR_ARCHIVE_GROUP_BYTES);
@@ -294,7 +294,7 @@ static void test_what_is_missing_or_swapped(void **state)
     name_of(far, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_ARCHIVE, 2, one);
     name_of(far, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_ARCHIVE, 3, other);
     move(far, one, "away");
-    expect_fault(far, "truncated: it is not there, although its manifest is");
+    expect_fault(far, "truncated: it is missing, although its manifest exists");
     move(far, other, one); /* in its place */
     expect_fault(far, one);
     move(far, one, other);
@@ -361,7 +361,7 @@ static void test_slices_miss_what_is_missing(void **state)
             verify.options.revision_min = 0;
             look_ok(far, &verify);
             assert_int_equal(far->verified.faults > 0, at > 0 && at + 1 < far->changes);
-            assert_int_equal(shipped_has_note(far->verified.plan, "pruned since, or taken away"),
+            assert_int_equal(shipped_has_note(far->verified.plan, "were pruned or deleted"),
                              at == 0);
         }
         move(far, "away", name);
