@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A proposal that fails is made again in the next round.
+ * Proposes audit policy extensions and prune records. A failed proposal is retried in the next
+ * round.
  */
 #include "node/cluster/audit.h"
 
@@ -23,7 +24,7 @@ Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
     return policy;
 }
 
-/* The last entry that each target has. Later ones stay, or its backups would have a gap. */
+/* Returns the last entry that every target has. Pruning later ones would leave a gap in backups. */
 static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr_store *store)
 {
     Strongroom__BackupCatalog *state = NULL;
@@ -31,7 +32,7 @@ static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr
     if (sr_store_catalog(store, &state, NULL) != SR_OK) {
         return 0;
     }
-    /* The catalogue also knows the targets that only other nodes have. */
+    /* The catalog also lists targets that are configured only on other nodes. */
     for (size_t i = 0; i < state->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
         const char *name =
             i < state->n_chain ? state->chain[i]->target : config->targets[i - state->n_chain].name;
@@ -71,11 +72,12 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
                (state->expired == 0 || state->expired_by != self || is_single_member(store))) {
         uint64_t until = backed_up_until(config->backup, store);
         until = state->expired > 0 && state->expired < until ? state->expired : until;
-        /* Entries expire by the earliest possible time, and are misdated only beyond the latest. */
+        /* Entries expire by the earliest possible time, and count as misdated only if they are
+         * later than the latest. */
         struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
         uint64_t retention_ms = state->policy->retention_ms + (now.latest_ms - now.earliest_ms);
         (void)sr_audit_sign_prune_record(store, now.latest_ms, retention_ms, until, &prune_record,
-                                         &err); /* a damaged store says so itself */
+                                         &err); /* the store reports corruption itself */
     }
     if (prune_record.size > 0) {
         prune.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};

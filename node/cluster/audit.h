@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Looks after the audit log, on every node. It adds what the node's configuration asks for to the
- * policy, and never takes anything away: so files that disagree do not flap. And it prunes.
+ * Maintains the audit log, on every node: merges the node's configuration into the audit policy,
+ * and prunes expired entries. The policy is only ever extended, so that differing configuration
+ * files do not make it flap.
  */
 #ifndef SR_NODE_CLUSTER_AUDIT_H
 #define SR_NODE_CLUSTER_AUDIT_H
@@ -10,10 +11,10 @@
 #include "node/consensus/proposer.h"
 #include "storage/state/audit/audit.h"
 
-/* What @config asks for. It points into @config. */
+/* Returns the policy that @config specifies. The result points into @config. */
 Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config);
 
-/* One round of the member @self. It may wait for a commit. */
+/* Runs one round on member @self. May block until a proposal commits. */
 void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct sr_store *store,
                           struct sr_proposer *proposer);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A cluster without a backup catalogue gets one, with a first secret. Later, each new cluster
- * record is checked once: if a member was removed since the secret was drawn, a new secret is
- * proposed.
+ * Creates the backup catalog with an initial secret if the cluster has none. After that, checks
+ * each new membership once, and proposes a new secret if a member was removed since the current one
+ * was generated.
  */
 #include "node/cluster/backup_secret.h"
 
@@ -13,11 +13,11 @@
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
 
-/* How long to wait after a proposal. */
+/* Delay after a proposal. */
 #define RETRY_MS        UINT64_C(5000)
 #define LEADER_FIRST_MS 3000
 
-/* Propose @change, whose @slot gets @secret. */
+/* Proposes @change with @secret stored in its field @slot. */
 static enum sr_api_error propose_secret(const struct sr_controller_env *env,
                                         const struct sr_backup_secret *secret,
                                         const Strongroom__BackupChange *change,
@@ -35,13 +35,13 @@ static enum sr_api_error propose_secret(const struct sr_controller_env *env,
 static void log_result(enum sr_api_error error, const char *success_text, const char *failure_text)
 {
     if (error == SR_API_NONE) {
-        sr_log(SR_LOG_INFO, "steward", success_text, "");
+        sr_log(SR_LOG_INFO, "controller", success_text, "");
     } else if (error != SR_API_STOPPED) {
-        sr_log(SR_LOG_WARN, "steward", failure_text, "reason=\"%s\"", sr_api_error_text(error));
+        sr_log(SR_LOG_WARN, "controller", failure_text, "reason=\"%s\"", sr_api_error_text(error));
     }
 }
 
-/* Create the catalogue with a first secret. If two members do, the first one counts. */
+/* Creates the catalog with an initial secret. If two members race, the first one wins. */
 static void create_catalog(const struct sr_controller_env *env)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
@@ -54,13 +54,13 @@ static void create_catalog(const struct sr_controller_env *env)
         error = propose_secret(env, secret, &change, &init.secret);
     }
     sr_backup_secret_free(secret);
-    log_result(error, "off-site record founded", "off-site record not founded");
+    log_result(error, "created the backup catalog", "failed to create the backup catalog");
 }
 
-/* ---- After a removal ---- */
+/* ---- Rotation after a member is removed ---- */
 
-/* Whether libraft's configuration is without all removed members. Until then they still get entries
- * of the log, and would see a new secret. */
+/* Whether all removed members have left libraft's configuration. Until then they still receive log
+ * entries, and would see a new secret. */
 static bool are_removals_committed(const struct sr_controller_env *env,
                                    const Strongroom__Membership *membership)
 {
@@ -76,7 +76,7 @@ static bool are_removals_committed(const struct sr_controller_env *env,
     return count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
 }
 
-/* The id that was removed last, if the secret is older than that removal; 0: the secret is good. */
+/* Returns the last removed member if the secret predates its removal, otherwise 0. */
 static uint64_t removal_needing_rotation(struct sr_store *store,
                                          const Strongroom__Membership *membership)
 {
@@ -107,7 +107,7 @@ static enum sr_api_error propose_rotation(const struct sr_controller_options *op
     return error;
 }
 
-/* Log the new fingerprint: people may have the old one on paper. */
+/* Logs the new fingerprint, because operators may have recorded the old one. */
 static void log_rotation(struct sr_store *store)
 {
     Strongroom__BackupCatalog *catalog = NULL;
@@ -115,7 +115,7 @@ static void log_rotation(struct sr_store *store)
     if (sr_store_catalog(store, &catalog, NULL) == SR_OK &&
         catalog->public_key.len == SR_SIGNING_BYTES) {
         sr_fingerprint(catalog->public_key.data, fingerprint);
-        sr_log(SR_LOG_WARN, "steward", "rotated the backup secret; record the new fingerprint",
+        sr_log(SR_LOG_WARN, "controller", "rotated the backup secret; record the new fingerprint",
                "fingerprint=%s", fingerprint);
     }
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
@@ -127,11 +127,11 @@ static void rotate_secret(const struct sr_controller_options *options, uint64_t 
     if (error == SR_API_NONE) {
         log_rotation(options->store);
     } else {
-        log_result(error, "", "archives have no new secret yet, though a member was removed");
+        log_result(error, "", "failed to rotate the backup secret after a member was removed");
     }
 }
 
-/* ---- Both ---- */
+/* ---- Controller task ---- */
 
 void sr_backup_secret_tick(struct sr_backup_secret_task *state,
                            const struct sr_controller_options *options, bool is_leader,
@@ -143,7 +143,7 @@ void sr_backup_secret_tick(struct sr_backup_secret_task *state,
         return;
     }
     if (sr_store_catalog_epoch(options->store) == 0) {
-        /* The leader goes first, but its configuration may have no backups. */
+        /* Let the leader try first; others follow in case it has no backups configured. */
         state->missing_since_ms = state->missing_since_ms == 0 ? now_ms : state->missing_since_ms;
         bool signs_audit = is_leader && sr_store_audit_epoch(options->store) > 0;
         if ((options->backup || signs_audit) &&

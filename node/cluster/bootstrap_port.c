@@ -26,7 +26,7 @@ static void respond(void *arg, const char *address, const Strongroom__Hello *req
                     Strongroom__Hello *response)
 {
     static char rejection[] = "its data directory is empty; unless it is completing the bootstrap, "
-                              "its log says what to do";
+                              "see its log for instructions";
     struct sr_bootstrap_port *port = arg;
     uint64_t none = 0;
     if (request->cluster_id != 0 &&
@@ -81,7 +81,7 @@ static int listen_and_run(struct sr_bootstrap_port *port, const struct sr_tls_fi
         .arg = port,
     };
     if (!sr_wake_open(&port->stop, &port->loop, on_stop, port)) {
-        return sr_err_set(err, SR_LIMIT, "too few file descriptors");
+        return sr_err_set(err, SR_LIMIT, "out of file descriptors");
     }
     int status = sr_peers_open(&options, &port->peers, err);
     int failed = status == SR_OK ? sr_thread_start(&port->thread, run, port) : 0;

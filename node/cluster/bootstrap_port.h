@@ -25,6 +25,6 @@ struct sr_bootstrap_shared {
 int sr_bootstrap_port_open(const struct sr_config *config, const struct sr_tls_files *tls,
                            struct sr_bootstrap_shared *shared, struct sr_bootstrap_port **ret,
                            struct sr_err *err);
-void sr_bootstrap_port_close(struct sr_bootstrap_port *port); /* NULL is fine */
+void sr_bootstrap_port_close(struct sr_bootstrap_port *port); /* accepts NULL */
 
 #endif

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Chooses the revision to compact to, and when to sample the revision. Only the leader compacts,
- * with a pause in between.
+ * with a minimum interval between compactions.
  */
 #include "node/cluster/compactor.h"
 
-/* The longest pauses between compactions are etcd's. */
+/* The maximum intervals between compactions match etcd's. */
 #define BY_TIME_MS_MAX  (UINT64_C(3600) * 1000)
 #define BY_REVISIONS_MS (UINT64_C(300) * 1000)
 #define SAMPLE_MS_MAX   (UINT64_C(60) * 1000)
 
-/* A tenth of the time to keep, but at most @max_ms. */
+/* Returns a tenth of the retention time, capped at @max_ms. */
 static uint64_t interval_of(const struct sr_compactor *compactor, uint64_t max_ms)
 {
     uint64_t tenth = compactor->retention_ms / 10;
@@ -40,7 +40,7 @@ int64_t sr_compactor_tick(struct sr_compactor *compactor, uint64_t now_ms, bool 
     } else if (compactor->retention_revisions > 0) {
         target = input.revision - (int64_t)compactor->retention_revisions;
     }
-    /* The first one has no pause, or frequent restarts would prevent all of them. */
+    /* The first compaction is not delayed, or frequent restarts would prevent all of them. */
     if (!is_leader || target <= 0 || target <= input.compacted ||
         (compactor->compacted_at_ms != 0 && now_ms - compactor->compacted_at_ms < pause_ms)) {
         return 0;

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A check on its way:
+ * Tracks the progress of a consistency check:
  *
- *   asked for ──► every member notes its state hash there, and reports it ──► compared
- *                                └── too few, after 20 s ──► given up
+ *   proposed ──► every member records its state hash at that index, and reports it ──► compared
+ *                                └── too few reports after 20 s ──► aborted
  *
- * Each member reports what it found. A new leader does not know earlier reports, so it begins a new
- * check.
+ * A new leader does not have the earlier reports, so it starts a new check.
  */
 #include "node/cluster/consistency_check.h"
 
@@ -16,7 +15,7 @@
 #include "base/log.h"
 #include "proto/rpc.pb-c.h"
 
-/* How long members may take to report on a check. */
+/* How long to wait for the members' reports. */
 #define REPORT_TIMEOUT_MS UINT64_C(20000)
 
 static void quarantine(const struct sr_controller_options *options, uint64_t member, uint64_t index)
@@ -28,11 +27,12 @@ static void quarantine(const struct sr_controller_options *options, uint64_t mem
     alarm.index = index;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE;
     change.raise = &alarm;
-    sr_log(SR_LOG_ERROR, "steward", "a member's state differs",
+    sr_log(SR_LOG_ERROR, "controller", "consistency check failed: a member's state has diverged",
            "member=%016" PRIx64 " index=%" PRIu64, member, index);
     enum sr_api_error error = options->env.change(options->env.arg, &change);
     if (error != SR_API_NONE) {
-        sr_log(SR_LOG_ERROR, "steward", "alarm not raised, will be at the next check",
+        sr_log(SR_LOG_ERROR, "controller",
+               "failed to raise the CORRUPT alarm; will retry at the next consistency check",
                "reason=\"%s\"", sr_api_error_text(error));
     }
 }
@@ -61,14 +61,15 @@ static void compare_hashes(struct sr_consistency_check *check,
     }
     if (found == SR_CONSISTENCY_EQUAL) {
         atomic_fetch_add(&check->checks, 1);
-        sr_log(SR_LOG_DEBUG, "steward", "replicas are equal", "index=%" PRIu64,
+        sr_log(SR_LOG_DEBUG, "controller", "consistency check passed", "index=%" PRIu64,
                check->checking_index);
     } else if (found == SR_CONSISTENCY_INCONCLUSIVE) {
         atomic_fetch_add(&check->inconclusive, 1);
-        sr_log(SR_LOG_ERROR, "steward", "replicas differ, and no majority says which is right",
+        sr_log(SR_LOG_ERROR, "controller",
+               "consistency check inconclusive: replicas differ, and no state has a majority",
                "index=%" PRIu64, check->checking_index);
     } else if (found == SR_CONSISTENCY_PENDING) {
-        sr_log(SR_LOG_WARN, "steward", "too few members reported on a replica check",
+        sr_log(SR_LOG_WARN, "controller", "consistency check timed out: too few members reported",
                "index=%" PRIu64 " reports=%zu", check->checking_index, count);
     }
     atomic_fetch_add(&check->diverged, diverged_count);
@@ -102,7 +103,7 @@ void sr_consistency_check_tick(struct sr_consistency_check *check,
     struct sr_store_check ours;
     if (!is_leader) {
         check->checking_index = 0;
-        check->checked_at_ms = now_ms; /* the first one when we lead is an interval away */
+        check->checked_at_ms = now_ms; /* a new leader waits one interval before checking */
     } else if (check->checking_index == 0 &&
                now_ms - check->checked_at_ms >= options->check_interval_ms) {
         propose_check(check, options, now_ms);

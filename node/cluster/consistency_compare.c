@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The right state is the one that more than half of all members have reported. Whoever has reported
- * another one is odd.
+ * Finds the state that a majority of all members reported. A member that reported any other state
+ * has diverged.
  */
 #include "node/cluster/consistency_compare.h"
 
@@ -24,7 +24,7 @@ static bool reports_equal(const struct sr_hash_report *a, const struct sr_hash_r
     return a->revision == b->revision && memcmp(a->hash, b->hash, sizeof(a->hash)) == 0;
 }
 
-/* The reports on one index, at most one of each member. */
+/* The reports for one index, at most one per member. */
 struct reported {
     const struct sr_hash_report *list[SR_MEMBERS_MAX];
     size_t count;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The replica check: do all members have the same state at the same index of the log? A pure
- * function for any thread.
+ * Determines whether all members have the same state at the same log index. A pure function for any
+ * thread.
  */
 #ifndef SR_NODE_CLUSTER_CONSISTENCY_COMPARE_H
 #define SR_NODE_CLUSTER_CONSISTENCY_COMPARE_H
@@ -14,15 +14,14 @@
 #include "proto/limits.h"
 
 enum sr_consistency_result {
-    SR_CONSISTENCY_PENDING, /* too few have reported on that index yet */
-    SR_CONSISTENCY_EQUAL,   /* all reports are equal, and come from more than half of the members */
-    SR_CONSISTENCY_DIVERGED,    /* some differ from more than half of the members */
-    SR_CONSISTENCY_INCONCLUSIVE /* they differ, and no state is that of more than half of the
-                                   members */
+    SR_CONSISTENCY_PENDING,     /* too few reports for that index so far */
+    SR_CONSISTENCY_EQUAL,       /* all reports match, and come from a majority */
+    SR_CONSISTENCY_DIVERGED,    /* some members differ from the majority */
+    SR_CONSISTENCY_INCONCLUSIVE /* reports differ, and no state has a majority */
 };
 
-/* Compare what the @members have reported on @index. For SR_CONSISTENCY_DIVERGED, @ret_diverged has
- * the ids of those that differ. @complete: no more reports will come. */
+/* Compares the reports of @members for @index. With SR_CONSISTENCY_DIVERGED, @ret_diverged holds
+ * the IDs of the diverged members. @complete: no more reports will arrive. */
 enum sr_consistency_result
 sr_consistency_compare(const struct sr_hash_report *reports, size_t count, uint64_t index,
                        const uint64_t *members, size_t member_count, bool complete,

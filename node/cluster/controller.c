@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each round reads the cluster record, compares it with what is wanted, and proposes the changes
- * that are due. Little is remembered between rounds: waiting times, the replica check that is under
- * way (consistency_check.h), and how long members have been healthy.
+ * Reconciles the cluster: each round reads the membership, compares it with the desired state, and
+ * proposes the changes that are due. The only state kept between rounds is retry times, the current
+ * consistency check (consistency_check.h), and how long members have been healthy.
  */
 #include "node/cluster/controller.h"
 
@@ -19,19 +19,19 @@
 #include "node/cluster/zone_preference.h"
 #include "proto/rpc.pb-c.h"
 
-/* How long to wait after a change, before the next one. */
+/* Minimum interval between changes. */
 #define RETRY_MS UINT64_C(5000)
 
 struct sr_controller {
     struct sr_controller_options options;
     atomic_uint feature_level;
-    uint64_t change_after_ms; /* no change of the record before */
+    uint64_t change_after_ms; /* earliest time of the next membership change */
     struct sr_backup_secret_task backup_secret;
     struct sr_preference preference;
     struct sr_compactor compactor;
-    bool quarantined;        /* and said so */
-    bool was_disk_full;      /* at the last round */
-    uint64_t alarm_after_ms; /* no NOSPACE raised or cleared before */
+    bool quarantined;        /* as last logged */
+    bool was_disk_full;      /* in the last round */
+    uint64_t alarm_after_ms; /* earliest time to raise or clear NOSPACE */
     struct sr_consistency_check consistency_check;
     _Atomic uint64_t transfers;
 };
@@ -61,8 +61,8 @@ static unsigned feature_level_of(const struct sr_controller *controller, uint64_
                : env_of(controller)->feature_level_of(env_of(controller)->arg, member);
 }
 
-/* Before there is a record, the hellos of the members say their levels. Afterwards the record does.
- * A place that nobody has taken yet does not count: its node will not be too old. */
+/* Levels come from the membership or, before it exists, from the members' hellos. An unclaimed
+ * member slot is ignored, because a node with a lower level cannot claim it. */
 static unsigned lowest_feature_level(const struct sr_controller *controller,
                                      const Strongroom__Membership *membership)
 {
@@ -95,9 +95,9 @@ static void propose_change(struct sr_controller *controller, uint64_t now_ms, co
     enum sr_api_error error = env_of(controller)->change(env_of(controller)->arg, change);
     controller->change_after_ms = now_ms + RETRY_MS;
     if (error == SR_API_NONE) {
-        sr_log(SR_LOG_INFO, "steward", action, "");
+        sr_log(SR_LOG_INFO, "controller", action, "");
     } else if (error != SR_API_MEMBERSHIP_CHANGED && error != SR_API_STOPPED) {
-        sr_log(SR_LOG_WARN, "steward", "proposal failed", "what=\"%s\" reason=\"%s\"", action,
+        sr_log(SR_LOG_WARN, "controller", "proposal failed", "action=\"%s\" reason=\"%s\"", action,
                sr_api_error_text(error));
     }
 }
@@ -120,7 +120,7 @@ static void init_membership(struct sr_controller *controller, uint64_t now_ms)
     init.n_members = initial_members->n_members;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT;
     change.init = &init;
-    propose_change(controller, now_ms, "cluster record founded", &change);
+    propose_change(controller, now_ms, "initialized the cluster membership", &change);
 }
 
 static bool is_published(const Strongroom__MemberInfo *own, const Strongroom__MemberInfo *stored)
@@ -143,7 +143,7 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
     const Strongroom__MemberInfo *stored = find_member(membership, controller->options.self);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     if (configured == NULL || stored == NULL) {
-        return; /* not a member, or not yet as far as we know */
+        return; /* not a member, or its addition is not applied yet */
     }
     Strongroom__MemberInfo own = *configured;
     own.feature_level = controller->options.feature_level;
@@ -152,7 +152,7 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
     if (!is_published(&own, stored)) {
         change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH;
         change.publish = &own;
-        propose_change(controller, now_ms, "own record published", &change);
+        propose_change(controller, now_ms, "published this member's attributes", &change);
     }
 }
 
@@ -170,7 +170,7 @@ static void reconcile_membership(struct sr_controller *controller, uint64_t now_
     }
 }
 
-/* ---- Space ---- */
+/* ---- Disk space ---- */
 
 static bool has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type)
 {
@@ -182,8 +182,8 @@ static bool has_alarm(const Strongroom__Membership *membership, uint64_t member,
     return false;
 }
 
-/* The alarm NOSPACE of this node follows its disk. A change must last for two rounds before it goes
- * to the record. */
+/* Raises or clears this node's NOSPACE alarm once the disk's state has been the same for two
+ * rounds. */
 static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
                                const Strongroom__Membership *membership)
 {
@@ -209,9 +209,9 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
     }
     enum sr_api_error error = env_of(controller)->change(env_of(controller)->arg, &change);
     if (error == SR_API_NONE) {
-        sr_log(is_full ? SR_LOG_WARN : SR_LOG_INFO, "steward",
-               is_full ? "alarm raised: the disk is short of space"
-                       : "alarm cleared: the disk has space again",
+        sr_log(is_full ? SR_LOG_WARN : SR_LOG_INFO, "controller",
+               is_full ? "NOSPACE alarm raised: low disk space"
+                       : "NOSPACE alarm cleared: disk space available again",
                "");
     } else { /* if the log is full, the outcome is unknown until there is space */
         controller->alarm_after_ms = now_ms + RETRY_MS;
@@ -220,14 +220,14 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
 
 /* ---- Leadership ---- */
 
-/* A member with a doubtful state or a full disk should not lead. */
+/* A member with diverged state or a full disk should not be the leader. */
 static bool has_any_alarm(const Strongroom__Membership *membership, uint64_t member)
 {
     return has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ||
            has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
 }
 
-/* The members of the record as the leader sees them. None, if nothing recent is known. */
+/* Lists the members with their health as reported by the leader; none if that report is stale. */
 static size_t collect_members(const struct sr_controller *controller,
                               const Strongroom__Membership *membership,
                               struct sr_zone_member out[SR_MEMBERS_MAX])
@@ -257,8 +257,8 @@ static size_t collect_members(const struct sr_controller *controller,
 
 static void transfer_leadership(struct sr_controller *controller, uint64_t to, const char *reason)
 {
-    sr_log(SR_LOG_INFO, "steward", "handing leadership over", "to=%016" PRIx64 " reason=\"%s\"", to,
-           reason);
+    sr_log(SR_LOG_INFO, "controller", "requesting leadership transfer",
+           "to=%016" PRIx64 " reason=\"%s\"", to, reason);
     env_of(controller)->move_leader(env_of(controller)->arg, to);
 }
 
@@ -272,13 +272,13 @@ static void apply_zone_preference(struct sr_controller *controller, uint64_t now
     if (controller->quarantined && is_leader) {
         for (size_t i = 0; i < count; i++) {
             if (members[i].voter && members[i].healthy) {
-                transfer_leadership(controller, members[i].id, "this node's state is in doubt");
+                transfer_leadership(controller, members[i].id, "this node is quarantined");
                 return;
             }
         }
     } else if (to != 0) {
         atomic_fetch_add(&controller->transfers, 1);
-        transfer_leadership(controller, to, "its zone is preferred");
+        transfer_leadership(controller, to, "the target is in a preferred zone");
     }
 }
 
@@ -286,17 +286,18 @@ static void update_quarantine(struct sr_controller *controller)
 {
     bool quarantined = (sr_store_alarms(controller->options.store) & SR_ALARM_CORRUPT_HERE) != 0;
     if (quarantined && !controller->quarantined) {
-        sr_log(SR_LOG_ERROR, "steward",
-               "this node's state differs from that of the other members: it does not serve", "%s",
-               "hint=\"rebuild it from its peers, then clear the alarm\"");
+        sr_log(
+            SR_LOG_ERROR, "controller",
+            "node quarantined: its state has diverged from the other members; rejecting requests",
+            "%s", "hint=\"run strongroom node rebuild, then clear the alarm\"");
     } else if (!quarantined && controller->quarantined) {
-        sr_log(SR_LOG_WARN, "steward", "the alarm against this node was cleared: it serves again",
-               "");
+        sr_log(SR_LOG_WARN, "controller",
+               "quarantine lifted: the CORRUPT alarm was cleared; serving requests again", "");
     }
     controller->quarantined = quarantined;
 }
 
-/* ---- All of it ---- */
+/* ---- Public interface ---- */
 
 bool sr_controller_tick(struct sr_controller *controller)
 {
@@ -306,7 +307,8 @@ bool sr_controller_tick(struct sr_controller *controller)
     uint64_t now_ms = env->now_ms(env->arg);
     bool is_leader = env->is_leader(env->arg);
     if (sr_store_membership(controller->options.store, &membership, &err) != SR_OK) {
-        sr_log(SR_LOG_ERROR, "steward", "no cluster record", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_ERROR, "controller", "failed to read the cluster membership", "reason=\"%s\"",
+               err.text);
         return false;
     }
     atomic_store(&controller->feature_level, lowest_feature_level(controller, membership));

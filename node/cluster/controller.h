@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What each node does for its cluster, once a second:
+ * Performs each node's periodic cluster maintenance, once a second:
  *
- *   bootstrap     the first leader puts the initial members into the cluster record, once all of
- *                 them are known to understand a record
- *   publishing    each node keeps its own zone, client URLs and feature level in the record
- *   sealing       the leader draws the secret that seals and signs backups (backup_secret.h)
- *   disk space    each node raises the alarm NOSPACE for itself, and clears it
- *   replica check the leader has all members note their state hash at the same index, and compares.
- *                 It raises the alarm CORRUPT against members that differ from more than half
- *   compaction    the leader compacts the history that has expired (history.h)
- *   preference    a leader makes way for a healthy voter in a preferred zone
- *   quarantine    a node with that alarm against it logs why it does not serve, and does not lead
+ *   bootstrap      the first leader stores the initial members in the membership
+ *   publishing     each node keeps its zone, client URLs, and feature level in the membership
+ *   backup secret  generated, and rotated after a member is removed (backup_secret.h)
+ *   disk space     each node raises and clears its own NOSPACE alarm
+ *   consistency    the leader compares the members' state hashes at one index, and raises the
+ *                  CORRUPT alarm for members that differ from the majority
+ *   compaction     the leader compacts expired history (history.h)
+ *   preference     the leader transfers leadership to a healthy voter in a preferred zone
+ *   quarantine     a node with a CORRUPT alarm logs why it is not serving, and avoids leadership
  *
- * A table of functions provides what the controller needs of the node. So tests control time and
+ * The controller accesses the node through a function table, so tests can control time and
  * consensus.
  */
 #ifndef SR_NODE_CLUSTER_CONTROLLER_H
@@ -30,37 +29,37 @@
 struct sr_controller_env {
     uint64_t (*now_ms)(void *arg); /* monotonic, above 0 */
     bool (*is_leader)(void *arg);
-    /* The feature level that the last hello of @member named; 0: there was none yet. */
+    /* The feature level in the last hello from @member; 0: none received yet. */
     unsigned (*feature_level_of)(void *arg, uint64_t member);
-    /* The incarnation of @member's data directory; 0: not known yet. */
+    /* The incarnation of @member's data directory; 0: unknown. */
     uint64_t (*incarnation_of)(void *arg, uint64_t member);
     /* See struct sr_api_env. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
-    /* Propose and wait for the outcome. */
+    /* These propose a command and wait for its result. */
     enum sr_api_error (*change)(void *arg, const Strongroom__ClusterChange *change);
     enum sr_api_error (*backup)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*compact)(void *arg, int64_t revision);
     enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
-    /* Report a replica check to the leader, which may be this node. */
+    /* Sends a consistency check hash to the leader, which may be this node. */
     void (*report)(void *arg, const struct sr_store_check *check);
-    /* The newest report of each member. */
+    /* Returns the latest report of each member. */
     size_t (*reports)(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX]);
     void (*move_leader)(void *arg, uint64_t member);
-    /* Whether this node's disk has no room for writes. */
+    /* Whether this node's disk has no space for writes. */
     bool (*is_disk_full)(void *arg);
     void *arg;
 };
 
 struct sr_controller_options {
     uint64_t self;
-    /* The members of the configuration file, sorted by id. Each has name, zone, address and client
-     * URLs. Borrowed. */
+    /* The members in the configuration file, sorted by ID, each with its name, zone, address, and
+     * client URLs. Borrowed. */
     const Strongroom__Membership *initial_members;
     struct sr_store *store;
     unsigned feature_level; /* of this node */
     uint64_t incarnation;   /* of its data directory */
-    bool backup;            /* backups are configured: this node may create the backup catalogue */
+    bool backup;            /* backups are configured: this node may create the backup catalog */
     unsigned check_interval_ms;
     uint64_t history_retention_ms; /* these two as in struct sr_compactor */
     uint64_t history_retention_revisions;
@@ -72,24 +71,24 @@ struct sr_controller_options {
 struct sr_controller;
 
 struct sr_controller *sr_controller_new(const struct sr_controller_options *options);
-/* Go on with other options. On the thread of the rounds. */
+/* Replaces the options. Call on the thread that runs the rounds. */
 void sr_controller_configure(struct sr_controller *controller,
                              const struct sr_controller_options *options);
-void sr_controller_free(struct sr_controller *controller); /* NULL is fine */
+void sr_controller_free(struct sr_controller *controller); /* accepts NULL */
 
-/* One round of all that. It may block for as long as env.change does. Call it from one thread.
- * Returns whether there was a cluster record when the round began. */
+/* Runs one round. May block for as long as env.change does. Call from one thread. Returns whether
+ * the membership existed when the round started. */
 bool sr_controller_tick(struct sr_controller *controller);
 
 /* The cluster's feature level, which is the lowest of its members; 0: not all have been seen yet.
  * Any thread. */
 unsigned sr_controller_feature_level(const struct sr_controller *controller);
 
-/* What this node has counted while it led. */
+/* Events that this node counted as the leader. */
 struct sr_controller_counts {
-    uint64_t checks;       /* with equal states on more than half of the members */
-    uint64_t diverged;     /* members found to differ */
-    uint64_t inconclusive; /* with different states, and no majority for any */
+    uint64_t checks;       /* passed, with matching states on a majority */
+    uint64_t diverged;     /* members found to have diverged */
+    uint64_t inconclusive; /* checks in which no state had a majority */
     uint64_t transfers;    /* leadership transfers to a preferred zone */
 };
 /* Any thread. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The controller's environment, made of consensus, links and proposer, and the thread that runs it.
+ * Runs the controller's thread, and implements its environment with consensus, the peer links, and
+ * the proposer.
  */
 #include "node/cluster/controller_loop.h"
 
@@ -13,23 +14,23 @@
 #include "node/cluster/erasure.h"
 
 #define TICK_MS 1000
-/* While there is no record. Members cannot be changed without one, so it should come soon. */
+/* Shorter interval until the membership exists, because members cannot be changed without it. */
 #define BOOTSTRAP_TICK_MS 100
-/* If a change takes longer, a later round looks at it again. */
+/* A change that times out is reconsidered in a later round. */
 #define CHANGE_TIMEOUT_MS 10000
-/* A log of this many segments is not worth trimming: it has an open one and prepared ones. */
+/* A log this short is not worth trimming: it includes the open and preallocated segments. */
 #define TRIM_SEGMENTS 6
 
 struct sr_controller_loop {
     struct sr_controller_loop_options options;
-    _Atomic(const struct sr_config *) wanted; /* becomes options.config at the next round */
+    _Atomic(const struct sr_config *) wanted; /* becomes options.config in the next round */
     struct sr_controller *controller;
     Strongroom__Membership initial_members;
     Strongroom__MemberInfo members[SR_MEMBERS_MAX];
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     struct sr_erasure_task erasure;
     pthread_t thread;
-    pthread_mutex_t mutex; /* guards stopping */
+    pthread_mutex_t mutex; /* protects stopping */
     pthread_cond_t changed;
     bool stopping;
 };
@@ -147,7 +148,7 @@ static void trim_log(const struct sr_controller_loop_options *options)
     }
 }
 
-/* ---- What the configuration says ---- */
+/* ---- Options from the configuration ---- */
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -215,7 +216,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
 
 /* ---- The thread ---- */
 
-/* Wait for the next round. False: the loop is stopping. */
+/* Waits for the next round. Returns false if the loop is stopping. */
 static bool wait_for_tick(struct sr_controller_loop *loop, unsigned tick_ms)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The thread that runs the controller: once a second, and ten times a second until there is a
- * cluster record.
+ * Runs the controller on its own thread: once a second, or ten times a second until the membership
+ * exists.
  */
 #ifndef SR_NODE_CLUSTER_CONTROLLER_LOOP_H
 #define SR_NODE_CLUSTER_CONTROLLER_LOOP_H
@@ -20,7 +20,7 @@ struct sr_controller_loop_options {
     const struct sr_raftlog *log;
     struct sr_consensus *consensus;
     struct sr_proposer *proposer;
-    /* See struct sr_api_env. NULL: nobody knows. */
+    /* See struct sr_api_env. NULL: progress is unavailable. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
     void *arg;
@@ -28,11 +28,11 @@ struct sr_controller_loop_options {
 
 struct sr_controller_loop *
 sr_controller_loop_start(const struct sr_controller_loop_options *options);
-/* Call it after sr_proposer_stop, and before consensus stops. NULL is fine. */
+/* Call after sr_proposer_stop, and before consensus stops. Accepts NULL. */
 void sr_controller_loop_stop(struct sr_controller_loop *loop);
 const struct sr_controller *sr_controller_loop_controller(const struct sr_controller_loop *loop);
 
-/* Use @config from the next round on. It must outlive the loop. Any thread. */
+/* Uses @config from the next round on. It must outlive the loop. Any thread. */
 void sr_controller_loop_configure(struct sr_controller_loop *loop, const struct sr_config *config);
 
 #endif

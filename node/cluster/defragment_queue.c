@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Requests are only counted, and only the last result is kept.
+ * Implements the queue with counters: requests are numbered, and only the last result is kept.
  */
 #include "node/cluster/defragment_queue.h"
 

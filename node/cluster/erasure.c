@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A member has destroyed a key when nothing that it has leads to it: not its table, in memory or on
- * disk, not another state in its directory, and not its log, which once had the first epoch key.
- * Values older than their pattern have no such key, so they must be gone from its state and its
- * log.
+ * Drives erasure on this member. A key counts as destroyed when it cannot be derived from anything
+ * that the member holds: its table, in memory or on disk; another copy of the state in its data
+ * directory; or its log, which once contained the first epoch key. Values written before their
+ * pattern was configured have no such key, so they must be gone from both the state and the log.
  */
 #include "node/cluster/erasure.h"
 
@@ -22,9 +22,9 @@
 #include "storage/state/erasure/erasure.h"
 
 #define CHANGE_TIMEOUT_MS 5000
-/* Between two warnings. */
+/* Rounds between two warnings. */
 #define WARNING_INTERVAL_ROUNDS 60
-/* So that many erasures that are due together do not delay the controller's other work. */
+/* Keeps many simultaneously due erasures from delaying the controller's other work. */
 #define DESTRUCTIONS_PER_ROUND 16
 
 static enum sr_api_error propose(const struct sr_controller_loop_options *node,
@@ -60,7 +60,8 @@ static void configure(struct sr_erasure_task *task, const struct sr_controller_l
     sr_secret_wipe(random, sizeof(random));
     if (error == SR_API_SUBJECT_PATTERN) {
         task->backoff_rounds = WARNING_INTERVAL_ROUNDS;
-        sr_log(SR_LOG_ERROR, "erasure", "this node refuses writes below its new patterns",
+        sr_log(SR_LOG_ERROR, "erasure",
+               "new subject patterns rejected; this node rejects writes that match them",
                "reason=\"%s\"", sr_api_error_text(error));
     }
 }
@@ -72,13 +73,13 @@ static bool has_file(const struct sr_controller_loop_options *node, const char *
     return access(path, F_OK) == 0;
 }
 
-/* What may still lead to an erased key. NULL: nothing. */
+/* Returns where an erased key may still be recoverable from, or NULL. */
 static const char *find_remaining_copy(const struct sr_erasure_task *task,
                                        const struct sr_controller_loop_options *node)
 {
     static const char *const states[] = {"incoming/state/data.mdb", "replaced"};
     bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
-    /* A copy of the state for new data keys holds the log until it has applied the erasure. */
+    /* A re-encrypted copy of the state holds the log until it has applied the erasure. */
     uint64_t index = has_file(node, "reencrypt") ? task->index : task->key_index;
     if (task->compacted > 0 && !sr_erasure_is_compacted(node->store, task->compacted)) {
         return "history";
@@ -117,14 +118,14 @@ static void confirm(struct sr_erasure_task *task, const struct sr_controller_loo
         member.destroyed = task->erasures;
         change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER;
         change.member = &member;
-        (void)propose(node, &change); /* or the next round does */
+        (void)propose(node, &change); /* retried in the next round on failure */
     } else if (++task->rounds % WARNING_INTERVAL_ROUNDS == 0) {
-        sr_log(SR_LOG_WARN, "erasure", "an erased key is not destroyed yet",
-               "erasure=%" PRIu64 " in=\"%s\"", task->erasures, left);
+        sr_log(SR_LOG_WARN, "erasure", "erased key is not destroyed yet",
+               "erasure=%" PRIu64 " remaining_in=\"%s\"", task->erasures, left);
     }
 }
 
-/* A target counts from its first backup on. Before, it may have the keys of a former cluster. */
+/* A target counts only after its first backup. Until then it may hold a previous cluster's keys. */
 static bool has_all_targets(const struct sr_config_backup *backup,
                             const struct sr_key_holders *holders)
 {
@@ -138,7 +139,7 @@ static bool has_all_targets(const struct sr_config_backup *backup,
     return backup == NULL || known == backup->targets_count;
 }
 
-/* One command for each, so that the audit log has the completion under the name of its subject. */
+/* Proposes one command per erasure, so that the audit log records each under its subject. */
 static void complete(const struct sr_controller_loop_options *node,
                      const Strongroom__ErasureState *state)
 {
@@ -158,11 +159,11 @@ static void complete(const struct sr_controller_loop_options *node,
             return;
         }
         done = change.complete->number;
-        sr_log(SR_LOG_INFO, "erasure", "complete", "erasure=%" PRIu64, done);
+        sr_log(SR_LOG_INFO, "erasure", "erasure completed", "erasure=%" PRIu64, done);
     }
 }
 
-/* Start the grace periods that a restore has reset, and destroy the keys of those that expired. */
+/* Starts the grace periods that a restore has reset, and destroys the keys of expired ones. */
 static void expire(const struct sr_controller_loop_options *node,
                    const Strongroom__ErasureState *state)
 {
@@ -181,7 +182,7 @@ static void expire(const struct sr_controller_loop_options *node,
         if (state->hidden[i]->due_ms == 0) {
             change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE;
             change.schedule = &schedule;
-            (void)propose(node, &change); /* for all of them */
+            (void)propose(node, &change); /* covers all of them */
             left = 0;
         } else if (state->hidden[i]->due_ms <= now.earliest_ms) {
             sr_random_bytes(random, sizeof(random));

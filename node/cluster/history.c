@@ -13,7 +13,7 @@
 
 static void sample_revision(const struct sr_controller_options *options)
 {
-    /* Read the revision first: the sample says that it existed by that time. */
+    /* Read the revision first: the sample asserts that it existed by that time. */
     int64_t revision = sr_store_revision(options->store);
     struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
     bool is_trusted = now.earliest_ms == now.latest_ms;
@@ -39,11 +39,11 @@ static void compact_history(struct sr_compactor *compactor,
         return;
     }
     enum sr_api_error error = options->env.compact(options->env.arg, revision);
-    if (error == SR_API_NONE || error == SR_API_COMPACTED) { /* by a client, meanwhile */
-        sr_log(SR_LOG_INFO, "steward", "history compacted", "revision=%" PRId64, revision);
+    if (error == SR_API_NONE || error == SR_API_COMPACTED) { /* by a client, concurrently */
+        sr_log(SR_LOG_INFO, "controller", "history compacted", "revision=%" PRId64, revision);
     } else if (error != SR_API_STOPPED) {
-        sr_log(SR_LOG_WARN, "steward", "history not compacted, will be next time", "reason=\"%s\"",
-               sr_api_error_text(error));
+        sr_log(SR_LOG_WARN, "controller", "automatic compaction failed; will retry",
+               "reason=\"%s\"", sr_api_error_text(error));
     }
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * History retention: the leader adds samples to the revision-to-time index, and compacts the
- * revisions that have expired (decision 0089).
+ * Enforces history retention: the leader adds samples to the revision-to-time index, and compacts
+ * expired revisions (decision 0089).
  */
 #ifndef SR_NODE_CLUSTER_HISTORY_H
 #define SR_NODE_CLUSTER_HISTORY_H
@@ -9,7 +9,7 @@
 #include "node/cluster/compactor.h"
 #include "node/cluster/controller.h"
 
-/* One round, on the controller's thread. @now_ms is monotonic. It blocks while it proposes. */
+/* Runs one round, on the controller's thread. @now_ms is monotonic. Blocks while it proposes. */
 void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
                      uint64_t now_ms, bool is_leader);
 

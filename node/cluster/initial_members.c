@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The members of the configuration file, in the forms that consensus and the client services need.
+ * Converts the members in the configuration file to the forms that consensus and the client
+ * services use.
  */
 #include "node/cluster/initial_members.h"
 

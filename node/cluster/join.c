@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The node that wants to join. It asks one member after the other, round after round, until one
- * lets it in or all keep refusing.
+ * Implements the client side of joining. The node tries each member in sequence, repeatedly, until
+ * one accepts it or all keep rejecting it.
  */
 #include "node/cluster/join.h"
 
@@ -27,9 +27,9 @@
 
 #define TOKEN_BYTES_MAX 256
 #define PAUSE_MS        1000
-#define REJECTIONS_MAX  6 /* in a row */
+#define REJECTIONS_MAX  6 /* consecutive */
 
-static const atomic_bool never_stop; /* no stop flag: a signal may end the process here */
+static const atomic_bool never_stop; /* no stop flag: a signal may terminate the process */
 
 /* ---- The token ---- */
 
@@ -56,10 +56,10 @@ static int read_token(const char *path, struct sr_buf *ret_token, struct sr_err 
         return sr_err_errno(err, SR_IO, failed, "read token_file %s", path);
     }
     if (sr_secret_file_is_exposed(&info)) {
-        return sr_err_set(err, SR_KEY,
-                          "token_file %s: mode %04o lets others at it; run: "
-                          "chmod 0600 %s",
-                          path, (unsigned)info.st_mode & 07777u, path);
+        return sr_err_set(
+            err, SR_KEY,
+            "token_file %s: mode %04o allows access by other users; run: chmod 0600 %s", path,
+            (unsigned)info.st_mode & 07777u, path);
     }
     ret_token->size = (size_t)got;
     trim(ret_token);
@@ -74,7 +74,7 @@ int sr_join_check_token(const struct sr_config_join *join, struct sr_err *err)
     return status;
 }
 
-/* ---- Asking ---- */
+/* ---- Join requests ---- */
 
 static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
                     const struct sr_buf *token, Strongroom__JoinReply **ret, struct sr_err *err)
@@ -100,18 +100,18 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
         return status;
     }
     if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REPLY) {
-        return sr_err_set(err, SR_INVALID, "a message of kind %d where an answer is expected",
+        return sr_err_set(err, SR_INVALID, "expected a join reply, but received message type %d",
                           (int)frame.envelope->message_case);
     }
     const Strongroom__JoinReply *reply = frame.envelope->join_reply;
     if (reply->rejection[0] != '\0') {
-        return sr_err_set(err, reply->retryable ? SR_AGAIN : SR_REJECTED, "the member says: %.250s",
-                          reply->rejection);
+        return sr_err_set(err, reply->retryable ? SR_AGAIN : SR_REJECTED,
+                          "rejected by the member: %.250s", reply->rejection);
     }
     size_t size = strongroom__join_reply__get_packed_size(reply);
     uint8_t *packed = sr_alloc(size);
     strongroom__join_reply__pack(reply, packed);
-    /* Out of the frame's memory. */
+    /* Copy the reply out of the frame's memory. */
     Strongroom__JoinReply *joined = strongroom__join_reply__unpack(NULL, size, packed);
     sr_free(packed);
     status = sr_joined_check(joined, err);
@@ -143,11 +143,12 @@ static int join_via_member(const struct sr_config *config, const char *address,
         status = exchange(bulk, config, token, ret, err);
     }
     sr_bulk_close(bulk);
-    return status == SR_OK ? SR_OK : (sr_err_prefix(err, "ask %s", address), status);
+    return status == SR_OK ? SR_OK : (sr_err_prefix(err, "request to %s", address), status);
 }
 
-/* Ask all members until one lets us in. One refusal does not count: a member that is behind may not
- * know a new place yet. Give up when all that can be reached have refused REJECTIONS_MAX times. */
+/* Tries all members until one accepts. A single rejection is not final, because a lagging member
+ * may not know the new member slot yet. Fails after REJECTIONS_MAX rounds in which every reachable
+ * member rejected the request. */
 static int join_with_retries(const struct sr_config *config, const struct sr_buf *token,
                              Strongroom__JoinReply **ret, struct sr_err *err)
 {
@@ -169,7 +170,8 @@ static int join_with_retries(const struct sr_config *config, const struct sr_buf
             is_retryable = is_retryable || status == SR_AGAIN || status == SR_LIMIT;
             if (strcmp(logged, err->text) != 0) {
                 memcpy(logged, err->text, sizeof(logged));
-                sr_log(SR_LOG_WARN, "join", "not yet", "reason=\"%s\"", err->text);
+                sr_log(SR_LOG_WARN, "join", "failed to join the cluster; retrying", "reason=\"%s\"",
+                       err->text);
             }
         }
         rejections = is_rejected && !is_retryable ? rejections + 1 : 0;
@@ -181,7 +183,7 @@ static int join_with_retries(const struct sr_config *config, const struct sr_buf
     }
 }
 
-/* ---- All of it ---- */
+/* ---- Public interface ---- */
 
 static bool has_data(const struct sr_config *config)
 {
@@ -226,8 +228,9 @@ int sr_join(struct sr_config *config, struct sr_err *err)
     if (status == SR_NOT_FOUND) {
         status = join_now(config, &joined, err);
         if (status == SR_OK) {
-            sr_log(SR_LOG_INFO, "join", "joined", "cluster=%016" PRIx64 " member=%016" PRIx64,
-                   joined->cluster_id, joined->member_id);
+            sr_log(SR_LOG_INFO, "join", "joined the cluster",
+                   "cluster=%016" PRIx64 " member=%016" PRIx64, joined->cluster_id,
+                   joined->member_id);
         }
     }
     if (status == SR_OK) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * With a token, the place is the one that the token opens. Without one, it is the place with the
- * node's address. Then name, zone and address must agree with what the operator has set.
+ * Finds a member slot by its token or, without a token, by the node's address. The node's name,
+ * zone, and address must then match those that the operator set.
  */
 #include "node/cluster/join_match.h"
 
@@ -17,7 +17,7 @@ static bool has_hash(const Strongroom__MemberInfo *slot, const uint8_t hash[SR_T
            memcmp(slot->token_hash.data, hash, SR_TOKEN_HASH_BYTES) == 0;
 }
 
-/* Whether the asker has taken this place before. The answer to that was lost. */
+/* Whether @client has already claimed this slot, and is retrying because the reply was lost. */
 static bool is_claimed_by(const Strongroom__MemberInfo *slot, const struct sr_join_client *client)
 {
     return slot->feature_level > 0 && has_hash(slot, client->claim);
@@ -31,8 +31,8 @@ static bool matches_token(const Strongroom__MemberInfo *slot,
     return slot->feature_level == 0 && has_hash(slot, hash);
 }
 
-/* With a token: the place that it opens, or has opened before. Without: the place with that
- * address. */
+/* Finds the slot that the token matches or has already claimed or, without a token, the slot with
+ * the request's address. */
 static size_t find_slot(const Strongroom__Membership *membership,
                         const Strongroom__JoinRequest *request, const struct sr_join_client *client)
 {
@@ -53,21 +53,23 @@ static int check_slot(const Strongroom__MemberInfo *slot, const Strongroom__Join
 {
     if (slot->feature_level > 0 && !is_claimed_by(slot, client)) {
         return sr_err_set(err, SR_REJECTED,
-                          "the place is taken already: if its node has lost its data, remove the "
-                          "member and add it anew");
+                          "another node has already joined as this member; if that node has lost "
+                          "its data, remove the member and add it again");
     }
     if (slot->feature_level == 0 && slot->token_hash.len > 0 && request->token.len == 0) {
         return sr_err_set(err, SR_REJECTED,
-                          "the place needs the token that \"member add\" has told");
+                          "this member slot requires the token that \"member add\" printed");
     }
     if (slot->name[0] != '\0' && strcmp(slot->name, request->name) != 0) {
-        return sr_err_set(err, SR_REJECTED, "the place is that of \"%.63s\"", slot->name);
+        return sr_err_set(err, SR_REJECTED, "name mismatch: the member slot is for \"%.63s\"",
+                          slot->name);
     }
     if (slot->zone[0] != '\0' && strcmp(slot->zone, request->zone) != 0) {
-        return sr_err_set(err, SR_REJECTED, "the place is in zone \"%.63s\"", slot->zone);
+        return sr_err_set(err, SR_REJECTED, "zone mismatch: the member slot is in zone \"%.63s\"",
+                          slot->zone);
     }
     if (strcmp(slot->peer_address, request->peer_address) != 0) {
-        return sr_err_set(err, SR_REJECTED, "the place is that of the address %.200s",
+        return sr_err_set(err, SR_REJECTED, "address mismatch: the member slot is for %.200s",
                           slot->peer_address);
     }
     return SR_OK;
@@ -81,25 +83,26 @@ size_t sr_join_match(const Strongroom__Membership *membership,
         sr_cluster_feature_level(membership); /* a node with a lower level may not join */
     if (!sr_is_name(request->name) || !sr_is_name(request->zone) ||
         !sr_is_address(request->peer_address)) {
-        sr_err_set(err, SR_REJECTED, "name, zone or address is malformed");
+        sr_err_set(err, SR_REJECTED, "invalid name, zone, or address");
         return membership->n_members;
     }
     if (!client->has_name) {
-        sr_err_set(err, SR_REJECTED, "the certificate does not carry the name %.63s",
+        sr_err_set(err, SR_REJECTED, "the certificate is not valid for the name %.63s",
                    request->name);
         return membership->n_members;
     }
     if (request->feature_level < feature_level) {
-        sr_err_set(err, SR_REJECTED,
-                   "feature level %u is too low, the cluster acts at %u: use a newer version",
-                   request->feature_level, feature_level);
+        sr_err_set(
+            err, SR_REJECTED,
+            "feature level %u is lower than the cluster's feature level %u; use a newer version",
+            request->feature_level, feature_level);
         return membership->n_members;
     }
     size_t at = find_slot(membership, request, client);
     if (at == membership->n_members) {
         sr_err_set(err, SR_REJECTED,
-                   request->token.len > 0 ? "no place waits for this token"
-                                          : "no place was made for the address %.200s",
+                   request->token.len > 0 ? "no member slot matches this token"
+                                          : "no member slot matches the address %.200s",
                    request->peer_address);
         return membership->n_members;
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which place in the cluster record is meant for a node that wants to join. A pure function.
+ * Matches a joining node to a member slot in the membership. A pure function.
  */
 #ifndef SR_NODE_CLUSTER_JOIN_MATCH_H
 #define SR_NODE_CLUSTER_JOIN_MATCH_H
@@ -11,15 +11,14 @@
 #include "node/cluster/join_token.h"
 #include "proto/peer.pb-c.h"
 
-/* Who asks, as far as TLS has proved it. */
+/* The joining node, as authenticated by TLS. */
 struct sr_join_client {
-    bool has_name;                      /* its certificate carries the name that it gives */
+    bool has_name;                      /* its certificate is valid for the name in its request */
     uint8_t claim[SR_TOKEN_HASH_BYTES]; /* sr_token_claim of its key and the token */
 };
 
-/* The index in @membership of the place for @request. If there is none, it returns n_members, and
- * @err says why. A place that @client has taken before still counts as its own, until its node has
- * published. */
+/* Returns the index in @membership of the slot for @request, or n_members with the reason in @err.
+ * A slot that @client has already claimed still matches until its node has published itself. */
 size_t sr_join_match(const Strongroom__Membership *membership,
                      const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                      struct sr_err *err);

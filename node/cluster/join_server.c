@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One request: find the place, claim it through the log, answer. If the cluster record changes in
- * between, all of this is tried again with the new record.
+ * Serves a join request: finds the member slot, claims it through the log, and replies. If the
+ * membership changes in the meantime, the steps are retried.
  */
 #include "node/cluster/join_server.h"
 
@@ -22,12 +22,12 @@
 
 #define TRIES_MAX        5
 #define POLL_INTERVAL_MS 100
-/* For all tries together. A node hangs up after 20 s of silence, and asks again. */
+/* For all attempts together. The joining node disconnects after 20 s without data, and retries. */
 #define TIMEOUT_MS 15000
 
 /* Serves one request at a time. Each has its own origin, so no claim waits for another. */
 struct claimer {
-    bool is_busy; /* the server's mutex guards this; the rest belongs to the thread that uses it */
+    bool is_busy; /* protected by the server's mutex; other fields belong to the using thread */
     uint64_t origin;
     uint64_t sequence;
     struct sr_mailbox mailbox;
@@ -38,7 +38,7 @@ struct sr_join_server {
     _Atomic(struct sr_consensus *) consensus;
     uint64_t cluster_id;
     pthread_mutex_t mutex;
-    struct sr_log_rate rejections; /* any certificate is enough to cause refusals */
+    struct sr_log_rate rejections; /* any client with a certificate can cause rejections */
     struct claimer claimers[SR_PEER_BULK_MAX];
 };
 
@@ -65,7 +65,7 @@ static struct claimer *acquire_claimer(struct sr_join_server *server)
             idle = &server->claimers[i];
         }
     }
-    sr_check(idle != NULL); /* as many as there are bulk connections */
+    sr_check(idle != NULL); /* there is one for each possible bulk connection */
     idle->is_busy = true;
     pthread_mutex_unlock(&server->mutex);
     return idle;
@@ -80,7 +80,7 @@ static void release_claimer(struct sr_join_server *server, struct claimer *claim
 
 /* ---- Claiming ---- */
 
-/* NULL: it is too large. */
+/* Returns NULL if the command is too large. */
 static struct sr_proposal *make_claim(struct claimer *claimer, uint64_t epoch,
                                       const Strongroom__MemberInfo *own)
 {
@@ -106,7 +106,7 @@ static struct sr_proposal *make_claim(struct claimer *claimer, uint64_t epoch,
     return NULL;
 }
 
-/* The outcome of the newest claim. Answers to earlier ones are dropped. */
+/* Takes the result of the latest claim, and drops earlier results. */
 static bool take_result(struct claimer *claimer, enum sr_api_error *ret)
 {
     bool found = false;
@@ -145,7 +145,7 @@ static enum sr_api_error claim(const struct request *request, uint64_t epoch,
     return error;
 }
 
-/* ---- Answering ---- */
+/* ---- Replying ---- */
 
 static int send_reply(struct sr_bulk *bulk, Strongroom__JoinReply *reply, struct sr_err *err)
 {
@@ -156,16 +156,16 @@ static int send_reply(struct sr_bulk *bulk, Strongroom__JoinReply *reply, struct
 }
 
 static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, const char *name,
-                           bool later, const char *reason)
+                           bool retryable, const char *reason)
 {
     unsigned suppressed = 0;
     char text[SR_ERR_TEXT_MAX];
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
     snprintf(text, sizeof(text), "%s", reason);
     reply.rejection = text;
-    reply.retryable = later;
+    reply.retryable = retryable;
     if (sr_log_rate_allows(&server->rejections, &suppressed)) {
-        sr_log(SR_LOG_WARN, "join", later ? "not now" : "refused",
+        sr_log(SR_LOG_WARN, "join", retryable ? "join request deferred" : "join request rejected",
                "name=%.64s address=%s reason=\"%s\" not_logged=%u", name, sr_bulk_address(bulk),
                text, suppressed);
     }
@@ -179,19 +179,20 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
     if (sr_store_membership(server->store, &membership, &err) == SR_OK) {
         for (size_t i = 0; i < membership->n_members; i++) {
-            membership->members[i]->token_hash.len = 0; /* its memory stays the record's */
+            membership->members[i]->token_hash.len =
+                0; /* the memory is still freed with the membership */
         }
         reply.cluster_id = server->cluster_id;
         reply.member_id = member;
         reply.membership = membership;
         if (send_reply(bulk, &reply, &err) == SR_OK) {
-            sr_log(SR_LOG_INFO, "join", "let in", "member=%016" PRIx64 " address=%s", member,
-                   sr_bulk_address(bulk));
+            sr_log(SR_LOG_INFO, "join", "join request accepted", "member=%016" PRIx64 " address=%s",
+                   member, sr_bulk_address(bulk));
         }
     }
     if (err.status != SR_OK) {
-        sr_log(SR_LOG_WARN, "join", "not told its identity", "member=%016" PRIx64 " reason=\"%s\"",
-               member, err.text);
+        sr_log(SR_LOG_WARN, "join", "failed to send the join reply",
+               "member=%016" PRIx64 " reason=\"%s\"", member, err.text);
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
@@ -219,7 +220,7 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
     return error;
 }
 
-/* SR_API_NONE: the node is @ret_member now. MEMBERSHIP_CHANGED: try again. Else it was refused. */
+/* SR_API_NONE: the node is now @ret_member. MEMBERSHIP_CHANGED: retry. Otherwise: rejected. */
 static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
 {
     struct sr_err err = {0};
@@ -233,7 +234,7 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
     size_t at = sr_join_match(membership, request->message, &request->client, &err);
     if (membership->epoch == 0) {
         reject_request(request->server, request->bulk, name, true,
-                       "the record of the members is not there yet");
+                       "the cluster membership is not initialized yet");
     } else if (at == membership->n_members) {
         reject_request(request->server, request->bulk, name, false, err.text);
     } else {
@@ -255,11 +256,11 @@ static void serve(struct request *request)
         accept_request(request->server, request->bulk, member);
     } else if (error == SR_API_MEMBERSHIP_CHANGED) {
         reject_request(request->server, request->bulk, request->message->name, true,
-                       "the members are changing");
+                       "the membership is changing");
     }
 }
 
-/* The request, if it is one. */
+/* Receives the join request. Returns NULL on an error or any other message. */
 static const Strongroom__JoinRequest *receive(struct sr_join_server *server, struct sr_bulk *bulk)
 {
     unsigned suppressed = 0;
@@ -268,12 +269,14 @@ static const Strongroom__JoinRequest *receive(struct sr_join_server *server, str
     int status = sr_bulk_receive(bulk, &frame, &err);
     if (status == SR_OK &&
         frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST) {
-        status = sr_err_set(&err, SR_INVALID, "a message of kind %d where a request is expected",
-                            (int)frame.envelope->message_case);
+        status =
+            sr_err_set(&err, SR_INVALID, "expected a join request, but received message type %d",
+                       (int)frame.envelope->message_case);
     }
     if (status != SR_OK && sr_log_rate_allows(&server->rejections, &suppressed)) {
-        sr_log(SR_LOG_WARN, "join", "no request", "address=%s reason=\"%s\" not_logged=%u",
-               sr_bulk_address(bulk), err.text, suppressed);
+        sr_log(SR_LOG_WARN, "join", "failed to receive a join request",
+               "address=%s reason=\"%s\" not_logged=%u", sr_bulk_address(bulk), err.text,
+               suppressed);
     }
     if (status != SR_OK) {
         return NULL;
@@ -289,7 +292,7 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
         return;
     }
     if (!sr_is_name(message->name) || !sr_bulk_peer_key(bulk, key)) {
-        reject_request(server, bulk, "?", false, "the name is malformed");
+        reject_request(server, bulk, "?", false, "invalid member name");
         return;
     }
     if (atomic_load(&server->consensus) == NULL) {
@@ -308,7 +311,7 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
     release_claimer(server, request.claimer);
 }
 
-/* ---- All of it ---- */
+/* ---- Public interface ---- */
 
 struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_store *store,
                                           uint64_t cluster_id)
@@ -319,7 +322,7 @@ struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_
     sr_check(pthread_mutex_init(&server->mutex, NULL) == 0);
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         struct claimer *claimer = &server->claimers[i];
-        sr_mailbox_init(&claimer->mailbox, 1, NULL, NULL); /* answers ignore this bound */
+        sr_mailbox_init(&claimer->mailbox, 1, NULL, NULL); /* results ignore this limit */
         claimer->origin = sr_origins_add(origins, &claimer->mailbox);
     }
     return server;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Answers a node that wants to join (node/cluster/join.h). Any member can, on the thread of the
- * bulk connection. It finds the place in the cluster record, and checks that it is meant for this
- * node. Then it claims the place through the log. So if two nodes come at once, one is refused.
+ * Serves join requests (node/cluster/join.h), on any member, on the thread of the bulk connection.
+ * It finds the member slot, checks that it is meant for the node, and claims it through the log, so
+ * only one of two concurrent nodes succeeds.
  *
- * A node that has taken a place may ask for it again with the same key and token, until it has
- * published. So a lost answer does no harm.
+ * Until it has published itself, a node may repeat its claim with the same key and token, so a lost
+ * reply is harmless.
  */
 #ifndef SR_NODE_CLUSTER_JOIN_SERVER_H
 #define SR_NODE_CLUSTER_JOIN_SERVER_H
@@ -16,17 +16,17 @@
 
 struct sr_join_server;
 
-/* Call it before consensus starts. It adds SR_PEER_BULK_MAX origins to @origins, one for each claim
- * that can be under way. */
+/* Call before consensus starts. Adds SR_PEER_BULK_MAX origins to @origins, one for each possible
+ * concurrent claim. */
 struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_store *store,
                                           uint64_t cluster_id);
-/* Until this is called, nodes are told to ask again later. */
+/* Until this is called, requests are rejected as retryable. */
 void sr_join_server_set_consensus(struct sr_join_server *server, struct sr_consensus *consensus);
-/* Call it after consensus has stopped. NULL is fine. */
+/* Call after consensus has stopped. Accepts NULL. */
 void sr_join_server_free(struct sr_join_server *server);
 
-/* Answer the request of @bulk. Call it on the thread of that connection. There are at most
- * SR_PEER_BULK_MAX of them. */
+/* Serves the request on @bulk, on that connection's thread. At most SR_PEER_BULK_MAX calls may be
+ * concurrent. */
 void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk);
 
 #endif

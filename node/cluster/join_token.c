@@ -30,7 +30,7 @@ void sr_token_make(const uint8_t secret[SR_TOKEN_SECRET_BYTES], uint64_t member,
 void sr_token_claim(const uint8_t key[SR_TOKEN_KEY_BYTES], const char *text, size_t size,
                     uint8_t ret_hash[SR_TOKEN_HASH_BYTES])
 {
-    static const char purpose[] = "strongroom claim"; /* never the hash of a token alone */
+    static const char purpose[] = "strongroom claim"; /* differs from the hash of a token alone */
     struct sr_buf both = {0};
     sr_buf_append(&both, purpose, sizeof(purpose));
     sr_buf_append(&both, key, SR_TOKEN_KEY_BYTES);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counts members and alarms of the cluster record, and voters as the leader sees them.
+ * Counts members and alarms in the membership, and voters in the leader's progress report.
  */
 #include "node/cluster/overview.h"
 
@@ -13,7 +13,7 @@ static const char *zone_of(const Strongroom__Membership *membership, uint64_t id
             return membership->members[i]->zone;
         }
     }
-    return ""; /* on its way out */
+    return ""; /* being removed */
 }
 
 static void count_voters(const Strongroom__Membership *membership,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The cluster in a few numbers, for metrics and probes.
+ * Summarizes the cluster's state for metrics and probes.
  */
 #ifndef SR_NODE_CLUSTER_OVERVIEW_H
 #define SR_NODE_CLUSTER_OVERVIEW_H
@@ -8,19 +8,19 @@
 #include "node/cluster/controller.h"
 
 struct sr_cluster_overview {
-    uint64_t epoch; /* of the cluster record; 0: there is none yet */
+    uint64_t epoch; /* of the membership; 0: there is none yet */
     unsigned feature_level;
     size_t members;
-    size_t voters;         /* in libraft's configuration, as the leader last said */
+    size_t voters;         /* in libraft's configuration, as last reported by the leader */
     size_t healthy_voters; /* of them: up and caught up */
-    int zones_survivable;  /* see zones.h; -1 also if nothing recent is known */
+    int zones_survivable;  /* see zones.h; also -1 without a recent progress report */
     size_t alarms_no_space;
     size_t alarms_corrupt;
-    bool quarantined; /* this node, because its state differs */
+    bool quarantined; /* this node, because its state has diverged */
     struct sr_controller_counts controller;
 };
 
-/* @progress is what the leader said @age_ms ago. Any thread. */
+/* @progress is the leader's report from @age_ms ago. Any thread. */
 void sr_cluster_overview(struct sr_store *store, const struct sr_controller *controller,
                          const struct sr_member_progress *progress, size_t progress_count,
                          uint64_t age_ms, struct sr_cluster_overview *ret);

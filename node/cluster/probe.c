@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each probe is a thread that connects to the address as a peer would. It tries again for a few
- * seconds, and then answers.
+ * Runs each probe on a thread that connects to the address as a peer would, retries for a few
+ * seconds, and posts the result.
  */
 #include "node/cluster/probe.h"
 
@@ -15,14 +15,14 @@
 #include "base/log.h"
 #include "node/peer/bulk.h"
 
-/* How long to try: a node that has just been started does not listen yet. */
+/* How long to retry: a node that was just started may not be listening yet. */
 #define TIMEOUT_NS (UINT64_C(3) * 1000 * 1000 * 1000)
 #define PAUSE_MS   100
 
 struct probe {
     struct sr_probes *probes;
     pthread_t thread;
-    bool is_used; /* its thread is to be joined */
+    bool is_used; /* its thread must be joined */
     atomic_bool is_done;
     uint64_t origin;
     uint64_t sequence;
@@ -33,7 +33,7 @@ struct probe {
 
 struct sr_probes {
     struct sr_probes_options options;
-    pthread_mutex_t mutex; /* guards which slots are used */
+    pthread_mutex_t mutex; /* protects slot allocation */
     atomic_bool stop;
     struct probe slots[SR_PROBES_MAX];
 };
@@ -69,7 +69,7 @@ static void *run_probe(void *arg)
     }
     if (status != SR_OK) {
         result = SR_API_MEMBER_UNREACHABLE;
-        sr_log(SR_LOG_WARN, "peer", "a member is not where it was said to be",
+        sr_log(SR_LOG_WARN, "peer", "member is unreachable at the given address",
                "member=%s address=%s reason=\"%s\"", probe->name, probe->address, err.text);
     }
     sr_origins_post_result(probe->probes->options.origins, probe->origin, probe->sequence, result,
@@ -94,7 +94,7 @@ struct sr_probes *sr_probes_new(const struct sr_probes_options *options)
     return probes;
 }
 
-/* The caller has the mutex. */
+/* The caller holds the mutex. */
 static struct probe *find_slot(struct sr_probes *probes)
 {
     for (size_t i = 0; i < SR_PROBES_MAX; i++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * join-peers becomes the list of peers to ask. join-token is only named as the token file: join.c
- * reads it.
+ * Loads join-peers as the list of members to contact, and sets join-token as the token file, which
+ * join.c reads.
  */
 #include "node/cluster/rejoin.h"
 
@@ -19,14 +19,16 @@ static void path_of(const struct sr_config *config, const char *name, char *out)
     (void)snprintf(out, PATH_MAX, "%s/%s", config->data_dir, name);
 }
 
-/* One address a line. */
+/* Reads one address per line. */
 static int read_peers(FILE *file, const char *path, struct sr_config_join *join, struct sr_err *err)
 {
     char line[SR_ADDRESS_BYTES_MAX + 2];
     while (fgets(line, sizeof(line), file) != NULL) {
         line[strcspn(line, "\n")] = 0;
         if (!sr_is_address(line) || join->peers_count == SR_MEMBERS_MAX) {
-            return sr_err_set(err, SR_CORRUPT, "%s: not what strongroom rebuild leaves", path);
+            return sr_err_set(err, SR_CORRUPT,
+                              "%s: invalid content; it was not written by strongroom node rebuild",
+                              path);
         }
         join->peers[join->peers_count++] = sr_strdup(line);
     }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The restart lock, which serializes planned stops (decision 0074). It is the field `restarting` of
- * the membership. A member evaluates the rules, and then acquires the lock at the epoch that it
- * evaluated, so only one of two concurrent requests succeeds. Pure functions for any thread.
+ * Implements the restart lock, which serializes planned stops (decision 0074). It is the field
+ * `restarting` of the membership. A member evaluates the rules, and then acquires the lock at the
+ * epoch that it evaluated, so only one of two concurrent requests succeeds. Pure functions for any
+ * thread.
  */
 #ifndef SR_NODE_CLUSTER_RESTART_LOCK_H
 #define SR_NODE_CLUSTER_RESTART_LOCK_H

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each rule compares the cluster as it is with the cluster after the change. Both are lists of
- * members. To advise what would make a change safe, the rules are tried on variations: first with
- * everybody healthy, then with one more voter in each zone.
+ * Evaluates each rule by comparing the member lists before and after the change. To suggest what
+ * would make a change safe, the rules are rerun on variants: first with all members healthy, then
+ * with an extra voter in each zone.
  */
 #include "node/cluster/safety_rules.h"
 
@@ -69,7 +69,7 @@ static struct sr_zone_member *find_member(struct cluster *cluster, uint64_t id)
     return NULL;
 }
 
-/* What @change makes of @cluster. */
+/* Returns @cluster after @change. */
 static struct cluster apply_change(const struct change *change, struct cluster cluster)
 {
     struct sr_zone_member *target = find_member(&cluster, change->target.id);
@@ -85,7 +85,7 @@ static struct cluster apply_change(const struct change *change, struct cluster c
         target->voter = true;
         break;
     case SR_ACTION_ADD:
-        add_voter(&cluster, change->target.zone); /* by the time it votes it is healthy */
+        add_voter(&cluster, change->target.zone); /* it is healthy by the time it votes */
         break;
     }
     return cluster;
@@ -96,7 +96,7 @@ static struct cluster apply_change(const struct change *change, struct cluster c
 static bool keeps_quorum(const struct change *change, const struct cluster *cluster)
 {
     struct cluster next = apply_change(change, *cluster);
-    /* Voters that are not healthy may still form a quorum, which a drain would end. */
+    /* Unhealthy voters may still form a quorum, which a drain would break. */
     return survivable(&next) >= 0 || (survivable(cluster) < 0 && change->action != SR_ACTION_DRAIN);
 }
 
@@ -106,7 +106,7 @@ static int required_tolerance(const struct change *change, const struct cluster 
     return best < change->zone_tolerance ? best : change->zone_tolerance;
 }
 
-/* One zone at a time: even if all of the target's zone is gone, the rest must be enough. */
+/* Allows one zone at a time: the other zones must suffice even if all of the target's is down. */
 static bool drain_keeps_zones(const struct change *change, struct cluster cluster)
 {
     int required = required_tolerance(change, &cluster);
@@ -130,8 +130,8 @@ static size_t count_voters(const struct cluster *cluster)
     return voters;
 }
 
-/* How many zones @cluster could lose with one more voter in @zone, if everybody were healthy. If
- * that makes the number of voters even, one more is added in the zone where it helps most. */
+/* Returns how many zones @cluster could lose with an extra voter in @zone and all members healthy.
+ * If the number of voters is then even, another is added in the zone where it helps most. */
 static int best_case_tolerance(const struct cluster *cluster, const char *zone)
 {
     struct cluster next = *cluster;
@@ -146,7 +146,7 @@ static int best_case_tolerance(const struct cluster *cluster, const char *zone)
     return best;
 }
 
-/* The zone where one more voter helps most. If several are equal, the question's own. */
+/* Returns the zone where an extra voter helps most, preferring the target's zone in a tie. */
 static const char *best_zone(const struct change *change, struct cluster cluster)
 {
     const char *best = change->target.zone;
@@ -160,7 +160,7 @@ static const char *best_zone(const struct change *change, struct cluster cluster
     return best;
 }
 
-/* A new voter may go where it helps less, as long as the minimum stays within reach. */
+/* A new voter may be in a less useful zone, as long as the required tolerance stays reachable. */
 static bool growth_keeps_zones(const struct change *change, struct cluster cluster)
 {
     const char *zone = best_zone(change, cluster);
@@ -192,14 +192,14 @@ static bool keeps_zones(const struct change *change, const struct cluster *clust
     return tolerance >= survivable(cluster) || tolerance >= change->zone_tolerance;
 }
 
-/* ---- The sentence ---- */
+/* ---- The error message ---- */
 
 static const char *label(const struct sr_zone_member *member)
 {
     return member->name[0] != 0 ? member->name : "the member";
 }
 
-/* The voters other than the target that are not healthy, as "n2 and n3". False: there are none. */
+/* Lists the unhealthy voters other than the target, as "n2 and n3". False: there are none. */
 static bool list_unhealthy(const struct change *change, char *out, size_t size)
 {
     size_t used = 0;
@@ -214,7 +214,7 @@ static bool list_unhealthy(const struct change *change, char *out, size_t size)
     return out[0] != 0;
 }
 
-/* Whether the change is safe if the cluster is @cluster instead of what it is now. */
+/* Whether the change would be safe in @cluster instead of the current cluster. */
 static bool is_safe(const struct change *change, const struct cluster *cluster)
 {
     struct cluster next = apply_change(change, *cluster);
@@ -237,8 +237,8 @@ static bool is_safe_with_all_healthy(const struct change *change)
     return keeps_quorum(change, &cluster) && keeps_zones(change, &cluster);
 }
 
-/* A zone where one more voter makes the change safe. The target's own zone is tried first. "": a
- * zone that has no member yet. NULL: there is none. */
+/* Finds a zone where an extra voter makes the change safe, trying the target's zone first. "": a
+ * zone without members. NULL: there is none. */
 static const char *find_safe_zone(const struct change *change)
 {
     for (size_t i = 0; i <= change->before.count + 1; i++) {
@@ -287,20 +287,20 @@ static void describe(const struct change *change, enum sr_rule rule, char *out)
     format_hint(change, hint, sizeof(hint));
     if (rule == SR_RULE_QUORUM) {
         (void)snprintf(out, SR_RULE_TEXT_MAX,
-                       "%s %s would leave %zu of %zu voters working, which is no majority: %s",
+                       "%s %s would leave %zu of %zu voters healthy, which is not a quorum: %s",
                        verbs[change->action], label(&change->target), healthy, voters, hint);
     } else if (is_pause(change->action)) {
         (void)snprintf(out, SR_RULE_TEXT_MAX,
-                       "%s %s would leave zone %s and another one short of voters at the same "
-                       "time: %s",
+                       "%s %s would leave voters unavailable in zone %s and in another zone at the "
+                       "same time: %s",
                        verbs[change->action], label(&change->target), change->target.zone, hint);
     } else {
         int tolerance = is_growth(change->action)
                             ? sr_zones_survivable_at_best(next.members, next.count)
                             : survivable(&next);
         (void)snprintf(out, SR_RULE_TEXT_MAX,
-                       "%s %s would leave %zu voters so spread that the loss of %d zone%s is "
-                       "fatal: %s",
+                       "%s %s would leave %zu voters, which would lose quorum with the failure of "
+                       "%d zone%s: %s",
                        verbs[change->action], label(&change->target), voters, tolerance + 1,
                        tolerance == 0 ? "" : "s", hint);
     }
@@ -322,7 +322,7 @@ enum sr_rule sr_rules_validate(const struct sr_zone_member *members, size_t coun
         change.target = (struct sr_zone_member){.id = target, .name = "", .zone = target_zone};
     }
     sr_check((action == SR_ACTION_ADD) == (known == NULL));
-    /* A member without a vote may always go. */
+    /* A non-voter may always be removed or stopped. */
     if ((action == SR_ACTION_REMOVE || is_pause(action)) && !known->voter) {
         return SR_RULE_NONE;
     }

@@ -1,20 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * For each member, this remembers since when it has been healthy, and how many transfers count
- * against it. The choice is the steady voter in the best zone, if that zone is better than the
- * leader's own.
+ * Tracks how long each member has been healthy, and its transfer count for backoff. Chooses a
+ * stable voter in the most preferred zone, if that zone ranks above the leader's.
  */
 #include "node/cluster/zone_preference.h"
 
 #include <string.h>
 
 #include "base/check.h"
-#define LEAD_MS_MIN    UINT64_C(10000)   /* a new leader has other things to do */
-#define HEALTHY_MS_MIN UINT64_C(10000)   /* of the voter that is to lead */
-#define HEALTHY_MS_MAX UINT64_C(3600000) /* doubling ends there */
-#define BACKOFF_RESET_MS                                                                           \
-    UINT64_C(86400000) /* healthy this long: earlier transfers do not count                        \
-                        */
+#define LEAD_MS_MIN      UINT64_C(10000)    /* minimum time as leader before a transfer */
+#define HEALTHY_MS_MIN   UINT64_C(10000)    /* required of the target */
+#define HEALTHY_MS_MAX   UINT64_C(3600000)  /* limit of the backoff */
+#define BACKOFF_RESET_MS UINT64_C(86400000) /* of health resets the backoff */
 
 static size_t rank_of(const struct sr_preference *preference, const char *zone)
 {
@@ -50,7 +47,7 @@ static size_t index_of(const struct sr_preference *preference, uint64_t id)
     return at;
 }
 
-/* Nothing is known of any member: their time of health begins anew. */
+/* Resets the healthy time of all members when no recent report is available. */
 static void reset_health(struct sr_preference *preference)
 {
     for (size_t i = 0; i < preference->seen_count; i++) {
@@ -58,7 +55,7 @@ static void reset_health(struct sr_preference *preference)
     }
 }
 
-/* Forget who has left, add who is new, and note since when each member is healthy. */
+/* Removes departed members, adds new ones, and records since when each has been healthy. */
 static void update_health(struct sr_preference *preference, uint64_t now_ms,
                           const struct sr_zone_member *members, size_t count)
 {
@@ -102,7 +99,7 @@ static bool is_stable(const struct sr_preference *preference, uint64_t now_ms, u
            now_ms - preference->seen[at].healthy_since_ms >= needed_ms;
 }
 
-/* The steady candidate of the best rank below @rank. */
+/* Returns the stable candidate with the best rank below @rank, or 0. */
 static uint64_t choose(const struct sr_preference *preference, uint64_t now_ms, size_t rank,
                        const struct sr_zone_member *members, size_t count)
 {
@@ -138,7 +135,7 @@ uint64_t sr_preference_tick(struct sr_preference *preference, uint64_t now_ms, u
     if (chosen != 0) {
         size_t at = index_of(preference, chosen);
         preference->seen[at].transfers++;
-        preference->seen[at].healthy_since_ms = now_ms; /* it earns the next one anew */
+        preference->seen[at].healthy_since_ms = now_ms; /* restart its healthy time */
     }
     return chosen;
 }

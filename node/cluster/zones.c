@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The worst case is found by taking away zone after zone, always the one with the most healthy
- * voters, until the rest is no majority.
+ * Finds the worst case by repeatedly removing the zone with the most healthy voters, until quorum
+ * is lost.
  */
 #include "node/cluster/zones.h"
 
@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 
-/* More than there are members, since the rules look at clusters with members added. */
+/* Exceeds the member limit, because the safety rules evaluate clusters with members added. */
 #define ZONES_MAX (SR_MEMBERS_MAX + 2)
 
 struct zone {
@@ -53,7 +53,7 @@ static struct tally count_voters(const struct sr_zone_member *members, size_t co
     return tally;
 }
 
-/* Take away the zone with the most healthy voters. Returns how many it had. */
+/* Removes the zone with the most healthy voters, and returns their number. */
 static int remove_largest_zone(struct tally *tally)
 {
     struct zone *largest = &tally->zones[0];
@@ -74,7 +74,7 @@ static int survivable(struct tally tally)
     int lost_zones = -1;
     while (healthy >= quorum) {
         lost_zones++;
-        healthy -= remove_largest_zone(&tally); /* a healthy voter is in one of them */
+        healthy -= remove_largest_zone(&tally); /* a zone with a healthy voter remains */
     }
     return lost_zones;
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each of the two threads sleeps on its own mailbox. The storage thread gets entries there. The
- * flush thread gets no mail: it is only woken, and asks the store what there is to flush.
+ * Runs the storage thread and the flush thread. Each sleeps on its own mailbox. The storage thread
+ * receives entries there; the flush thread is only woken, and checks the store for work.
  *
- * When both memtables are full, the storage thread waits for the flush thread. The backlog grows.
- * The consensus loop watches it, and stops proposing.
+ * When both memtables are full, the storage thread waits for the flush thread. The apply backlog
+ * then grows until the consensus loop stops proposing.
  */
 #include "node/consensus/applier.h"
 
@@ -17,10 +17,9 @@
 #include "proto/limits.h"
 #include "storage/state/entry.h"
 
-/* How often the idle flush thread looks at the free space of the disk. On a full disk it tries
- * again as often. */
+/* Interval at which the idle flush thread checks free disk space, and retries on a full disk. */
 #define FLUSH_IDLE_MS 1000
-/* Entries that wait to be looked at ahead, and the largest of them. */
+/* Limits on the number of entries queued for prefetch, and on the size of each. */
 #define PREFETCH_MAX       4
 #define PREFETCH_BYTES_MAX ((size_t)256 * 1024)
 
@@ -33,7 +32,7 @@ struct entry {
     uint8_t data[];
 };
 
-/* The answers of one log entry for one mailbox. They are posted together, with one wake-up. */
+/* The results of one log entry for one mailbox. They are posted together, with one wakeup. */
 struct outbox {
     struct sr_msg *oldest;
     struct sr_msg *newest;
@@ -44,13 +43,13 @@ struct sr_applier {
     pthread_t storage_thread;
     pthread_t flush_thread;
     struct sr_mailbox entries;
-    struct sr_mailbox prefetch_queue; /* not committed yet; it kicks `entries` */
+    struct sr_mailbox prefetch_queue; /* uncommitted entries; posting wakes `entries` */
     struct sr_mailbox flush_wakeups;
-    struct sr_mailbox flushed; /* kicks the storage thread while it waits for room */
+    struct sr_mailbox flushed; /* wakes the storage thread when a memtable is free */
     struct outbox outboxes[SR_ORIGINS_MAX];
     atomic_size_t backlog_entries;
     atomic_size_t backlog_bytes;
-    _Atomic uint64_t awaited_index; /* somebody waits until the state is durable up to here */
+    _Atomic uint64_t awaited_index; /* a caller waits for this index to be durable */
     atomic_bool stop_storage;
     atomic_bool stop_flush;
     atomic_bool failed;
@@ -141,13 +140,13 @@ static int apply_entry(struct sr_applier *applier, const struct entry *entry, st
     uint64_t before = sr_counter_read(skipped);
     int status = sr_entry_apply(store, entry->index, &as_logged, &sink, err);
     if (sr_counter_read(skipped) != before) {
-        sr_log(SR_LOG_ERROR, "applier", "the log holds what is no command: it has no effect",
-               "index=%llu", (unsigned long long)entry->index);
+        sr_log(SR_LOG_ERROR, "applier", "skipped an invalid command in the Raft log", "index=%llu",
+               (unsigned long long)entry->index);
     }
     return status;
 }
 
-/* Apply @list in order. After a failure, entries are only freed: the node is stopping. */
+/* Applies @list in order. After a failure the node is stopping, so entries are only freed. */
 static void apply_list(struct sr_applier *applier, struct sr_msg *list)
 {
     while (list != NULL) {
@@ -156,7 +155,7 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
         if (!atomic_load(&applier->failed)) {
             struct sr_err err;
             if (apply_entry(applier, entry, &err) != SR_OK) {
-                sr_err_prefix(&err, "apply entry %llu", (unsigned long long)entry->index);
+                sr_err_prefix(&err, "failed to apply entry %llu", (unsigned long long)entry->index);
                 fail_applier(applier, &err);
             }
             post_results(applier);
@@ -169,7 +168,7 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
     }
 }
 
-/* Committed entries go first. False: none was expected. */
+/* Prefetches for queued entries, unless committed entries are waiting. False: none was queued. */
 static bool prefetch(struct sr_applier *applier)
 {
     struct sr_store *store = applier->options.store;
@@ -193,7 +192,7 @@ static void *storage_main(void *arg)
     uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
     uint64_t freeze_ms = now_ms + SR_FLUSH_INTERVAL_MS;
     for (;;) {
-        /* Read before taking: what was posted before the stop is applied. */
+        /* Read the flag first, so that everything posted before the stop is applied. */
         bool stopping = atomic_load(&applier->stop_storage);
         struct sr_msg *list = sr_mailbox_take(&applier->entries);
         if (list != NULL) {
@@ -217,26 +216,26 @@ static void *storage_main(void *arg)
 
 /* ---- Flush thread ---- */
 
-/* One flush; false when it should be tried again later. */
+/* Flushes once. Returns false if the flush should be retried later. */
 static bool flush_once(struct sr_applier *applier)
 {
     struct sr_err err;
     int status = sr_store_flush(applier->options.store, &err);
     if (status == SR_OK) {
         if (atomic_exchange(&applier->no_space, false)) {
-            sr_log(SR_LOG_INFO, "applier", "the database has space again", "");
+            sr_log(SR_LOG_INFO, "applier", "database space available again; resuming writes", "");
         }
         sr_mailbox_wake(&applier->flushed);
         if (is_flush_awaited(applier)) {
-            sr_mailbox_wake(&applier->entries); /* now there is room to freeze the next table */
+            sr_mailbox_wake(&applier->entries); /* the next memtable can be frozen now */
         }
         applier->options.on_durable(applier->options.arg);
         return true;
     }
     if (status == SR_NO_SPACE) {
         if (!atomic_exchange(&applier->no_space, true)) {
-            sr_log(SR_LOG_WARN, "applier", "writes wait until there is room", "reason=\"%s\"",
-                   err.text);
+            sr_log(SR_LOG_WARN, "applier", "database out of space; writes are paused",
+                   "reason=\"%s\"", err.text);
         }
         return false;
     }
@@ -258,7 +257,7 @@ static void *flush_main(void *arg)
     return NULL;
 }
 
-/* ---- From outside ---- */
+/* ---- Public interface ---- */
 
 static void wake_mailbox(void *mailbox)
 {
@@ -280,15 +279,16 @@ struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
     return applier;
 }
 
-/* Both threads have ended: make the rest durable here, so that a restart has little to replay. If
- * this fails, nothing is lost: the log has it all. */
+/* Flushes what remains after both threads have exited, so that a restart has little to replay. A
+ * failure loses nothing, because the entries are in the Raft log. */
 static void flush_rest(struct sr_applier *applier)
 {
     struct sr_err err;
     for (int i = 0; i < 2 && !atomic_load(&applier->failed); i++) {
         if (sr_store_flush(applier->options.store, &err) != SR_OK) {
-            sr_log(SR_LOG_WARN, "applier", "last flush failed, the log has what is missing",
-                   "reason=\"%s\"", err.text);
+            sr_log(SR_LOG_WARN, "applier",
+                   "final flush failed; the Raft log will be replayed at startup", "reason=\"%s\"",
+                   err.text);
             return;
         }
         sr_store_freeze(applier->options.store, true);
@@ -348,7 +348,7 @@ void sr_applier_flush(struct sr_applier *applier, uint64_t index)
     uint64_t awaited = 0;
     while (awaited < index &&
            !atomic_compare_exchange_weak(&applier->awaited_index, &awaited, index)) {
-        /* it only grows, whichever caller comes last */
+        /* keep the maximum across concurrent callers */
     }
     sr_mailbox_wake(&applier->entries);
 }

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Start and stop of consensus, and what other threads may call. env.c connects the core to the
- * node.
+ * Starts and stops consensus, and implements the functions that other threads may call. env.c
+ * connects the core to the node.
  *
- * Things stop in this order. First the loop: then nothing reaches the core any more. Then the
- * threads that write the log. Then the core, which answers everybody who still waits. Last the
- * storage threads, which apply what they have.
+ * Shutdown order: the loop, so that the core receives no more input; the log writer threads; the
+ * core, which fails all pending requests; and the storage threads, which apply what is queued.
  */
 #include "node/consensus/consensus.h"
 
@@ -21,7 +20,7 @@
 #include "proto/budgets.h"
 #include "proto/limits.h"
 
-/* ---- events from other threads and from the links ---- */
+/* ---- events from other threads and from peer links ---- */
 
 static void on_full(void *arg, bool full)
 {
@@ -122,7 +121,7 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
     };
     int status = sr_peers_open(&peers, &consensus->peers, err);
     if (status == SR_OK) {
-        sr_consensus_membership_sync(consensus); /* the record may know better */
+        sr_consensus_membership_sync(consensus); /* the stored membership may be newer */
         sr_consensus_membership_complete(consensus);
     }
     return status;
@@ -137,7 +136,7 @@ static void init_sync(struct sr_consensus *consensus)
     sr_check(pthread_mutex_init(consensus->info_mutex, NULL) == 0);
     sr_check(pthread_cond_init(&consensus->info_changed, &attributes) == 0);
     pthread_condattr_destroy(&attributes);
-    /* No bounds here: consensus counts by itself what waits, even after the loop has taken it. */
+    /* These are unbounded: consensus counts pending requests itself, also after dequeuing them. */
     sr_mailbox_init(&consensus->proposals, SIZE_MAX, sr_consensus_wake, consensus);
     sr_mailbox_init(&consensus->reads, SIZE_MAX, sr_consensus_wake, consensus);
     sr_mailbox_init(&consensus->ops_done, SIZE_MAX, sr_consensus_wake, consensus);
@@ -166,7 +165,7 @@ static void start_threads(struct sr_consensus *consensus)
     consensus->writer = sr_writer_start(&writer);
 }
 
-/* Answer those who posted after the loop had taken its last mail. */
+/* Fails the requests that were posted after the loop last emptied its mailboxes. */
 static void fail_remaining(struct sr_consensus *consensus)
 {
     const struct sr_core_env env = sr_consensus_env(consensus);
@@ -191,12 +190,12 @@ static void fail_remaining(struct sr_consensus *consensus)
     }
 }
 
-/* Call it when the loop's thread has ended, or was never started. */
+/* Frees everything. The loop's thread must have exited, or never have started. */
 static void tear_down(struct sr_consensus *consensus)
 {
     atomic_store(&consensus->stopping, true);
     sr_writer_stop(consensus->writer);
-    /* The core owns all ops and frees them, even those done after the loop's last turn. */
+    /* The core owns and frees all ops, including those completed after the last iteration. */
     (void)sr_mailbox_take(&consensus->ops_done);
     if (consensus->core != NULL) {
         sr_core_stop(consensus->core);
@@ -225,7 +224,7 @@ int sr_consensus_start(const struct sr_consensus_options *options, struct sr_con
     consensus->options.peer_tls = NULL;
     if (sr_consensus_loop_open(consensus) != SR_OK) {
         sr_free(consensus);
-        return sr_err_set(err, SR_LIMIT, "cannot make an event loop: too few file descriptors");
+        return sr_err_set(err, SR_LIMIT, "failed to create event loop: out of file descriptors");
     }
     init_sync(consensus);
     start_threads(consensus);
@@ -250,7 +249,7 @@ void sr_consensus_stop(struct sr_consensus *consensus)
 
 /* ---- any thread ---- */
 
-/* Wait until this node does not lead. With @another, wait until another member leads. */
+/* Waits until this node is not the leader. With @another, waits until another member is. */
 static bool await_other_leader(struct sr_consensus *consensus, bool another, unsigned timeout_ms)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + timeout_ms * UINT64_C(1000000);
@@ -289,8 +288,8 @@ void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member)
     sr_consensus_wake(consensus);
 }
 
-/* Whether the loop waits for the disk, as it does when it votes. Meanwhile it does not hear who
- * leads. A loop that is only busy does not count. */
+/* Whether the loop is blocked on the disk, as it can be while it persists a vote. It then cannot
+ * track the leader. A loop that is merely busy is not stalled. */
 static bool is_loop_stalled(const struct sr_consensus *consensus)
 {
     uint64_t timeout_ms = 2 * consensus->options.election_timeout_ms + consensus->options.tick_ms;
@@ -298,8 +297,8 @@ static bool is_loop_stalled(const struct sr_consensus *consensus)
            sr_clock_monotonic_ns() / 1000000u > atomic_load(&consensus->info_at_ms) + timeout_ms;
 }
 
-/* Whether a new write would wait in vain. No write is answered before our own log has it. If
- * earlier ones wait for too long already, the client should ask another node at once. */
+/* Whether a new write would only time out. A write is acknowledged only once it is in the local
+ * log, so if earlier writes are stuck, the client should try another node immediately. */
 static bool is_write_stalled(const struct sr_consensus *consensus)
 {
     return is_loop_stalled(consensus) ||

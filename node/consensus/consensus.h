@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Consensus as the rest of the node sees it: propose a command, ask for a read index, know who
- * leads. Behind it are the consensus loop, with libraft and the links to other members, and the
- * threads that write the log. docs/architecture.md shows how they work together.
+ * The node's interface to consensus: proposes commands, obtains read indexes, and reports the
+ * leader. It hides the consensus loop, which runs libraft and the peer links, and the threads that
+ * write the log. docs/architecture.md shows how they interact.
  *
- * A command has one of three outcomes. This node applies it, and the storage thread answers. Or it
- * is refused here: then it has not happened and never will. Or its outcome is unknown.
+ * A command has one of three outcomes: this node applies it, and the storage thread posts the
+ * result; it is rejected here, and is never applied; or its outcome is unknown.
  */
 #ifndef SR_NODE_CONSENSUS_CONSENSUS_H
 #define SR_NODE_CONSENSUS_CONSENSUS_H
@@ -33,7 +33,7 @@ struct sr_consensus_member {
     const char *peer_address;
 };
 
-/* The address of a member, as an operator has set it by hand. */
+/* A member's peer address, as overridden by the operator. */
 struct sr_consensus_address_override {
     const char *name;
     const char *address;
@@ -44,107 +44,107 @@ struct sr_consensus_options {
     uint64_t self;
     const struct sr_consensus_member *members; /* the initial cluster, sorted by id; copied */
     size_t member_count;
-    struct sr_consensus_address_override overrides[SR_MEMBERS_MAX]; /* they win over any record */
+    struct sr_consensus_address_override overrides[SR_MEMBERS_MAX]; /* beat stored addresses */
     size_t override_count;
-    bool joins; /* this node came later than the cluster: its log begins with the leader's */
+    bool joins; /* joins an existing cluster: the log is copied from the leader */
     const char *peer_listen;
     const struct sr_tls_files *peer_tls;
     unsigned election_timeout_ms; /* 150 .. 60000 */
     unsigned rollback_timeout_ms; /* see core/rollback.c; 0: never */
-    unsigned commit_delay_ms;     /* see core/gather.h */
+    unsigned commit_delay_ms;     /* see core/group_commit.h */
     unsigned tick_ms;             /* 5 .. 1000, at most a third of the election timeout */
     struct sr_raftlog *log;
     struct sr_raftlog_state log_state;
     struct sr_store *store;
     struct sr_origins *origins;
-    uint32_t feature_level;         /* that this node offers */
+    uint32_t feature_level;         /* the highest that this node offers */
     uint64_t incarnation;           /* of its data directory */
     uint64_t *initial_incarnations; /* as in struct sr_peers_options */
     size_t initial_incarnation_count;
-    uint64_t log_retention_bytes;   /* flushed log that is kept for lagging followers */
-    uint64_t log_retention_entries; /* but at most so many entries; 0: no bound */
-    /* The node must stop, and @err says why. Called once, on any thread. SR_REMOVED: the cluster
-     * has removed this node for good. */
+    uint64_t log_retention_bytes;   /* flushed log retained for lagging followers */
+    uint64_t log_retention_entries; /* the same limit in entries; 0: unlimited */
+    /* Reports a fatal error: the node must stop. Called once, on any thread. SR_REMOVED: this node
+     * was permanently removed from the cluster. */
     void (*on_failure)(void *arg, const struct sr_err *err);
-    /* A bulk connection has come. Called on a thread of its own; see struct sr_peer_events. May be
+    /* Handles an incoming bulk connection on a dedicated thread; see struct sr_peer_events. May be
      * NULL. */
     void (*on_bulk)(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,
                     uint64_t member);
-    /* This node needs a snapshot from @member, the leader. Called on the consensus loop, each
-     * second until the node has started from a snapshot. May be NULL. */
+    /* Reports that this node needs a snapshot from the leader, @member. Called on the consensus
+     * loop every second until the node has restarted from a snapshot. May be NULL. */
     void (*on_snapshot_needed)(void *arg, uint64_t member);
     void *arg;
 };
 
-/* Start the loop and its threads. An empty log gets the initial configuration, unless this node
- * joins; any other log is replayed. SR_CORRUPT: the log ends before what the store has durably. */
+/* Starts the loop and its threads. An empty log gets the initial configuration, unless this node is
+ * joining; any other log is replayed. SR_CORRUPT: the log is behind the store's durable index. */
 int sr_consensus_start(const struct sr_consensus_options *options, struct sr_consensus **ret,
                        struct sr_err *err);
 
-/* Lead no more, but do everything else. If this node leads, now or later, it transfers leadership
- * to an up-to-date voter. Blocks until another member is known to lead, at most @timeout_ms. True
- * when one is. Any thread but a loop. */
+/* Makes this node avoid leadership while it keeps serving. Whenever it is the leader, now or later,
+ * it transfers leadership to an up-to-date voter. Blocks for up to @timeout_ms, and returns true
+ * once another member is known to be the leader. Any thread except an event loop. */
 bool sr_consensus_yield(struct sr_consensus *consensus, unsigned timeout_ms);
-/* Take no proposals from now on, and transfer leadership to an up-to-date voter if this node leads.
- * Blocks until that is done, at most @timeout_ms. True when this node does not lead any more. Any
- * thread but a loop. */
+/* Rejects proposals from now on and, on the leader, transfers leadership to an up-to-date voter.
+ * Blocks for up to @timeout_ms, and returns true once this node is not the leader. Any thread
+ * except an event loop. */
 bool sr_consensus_step_down(struct sr_consensus *consensus, unsigned timeout_ms);
-/* If this node leads, transfer leadership to voter @member as soon as it is reachable. It stops
- * trying after SR_REQUEST_TIMEOUT_MS. A later call replaces an earlier one. There is no answer:
- * watch who leads. Any thread. */
+/* On the leader, transfers leadership to voter @member as soon as it is reachable, trying for up to
+ * SR_REQUEST_TIMEOUT_MS. A later call replaces an earlier one. There is no result: poll
+ * sr_consensus_info. Any thread. */
 void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member);
-/* Write the state to the disk now, up to @index, which has been applied. Otherwise that happens
- * within SR_FLUSH_INTERVAL_MS. Does not wait: sr_store_durable_index tells. */
+/* Starts flushing the state up to the applied entry @index, which would otherwise happen within
+ * SR_FLUSH_INTERVAL_MS. Does not wait: poll sr_store_durable_index. */
 void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index);
-/* Let this node's log forget all entries up to @index, on disk and in libraft's memory. That takes
- * some seconds after @index is applied, also on an idle cluster. It takes longer while the log is
- * held: for a member that fetches a snapshot, or by sr_consensus_hold. A member that is down and
- * lacks these entries will need a snapshot. Returns whether they are forgotten: ask until they are,
- * and again after a start. Does not block. Any thread. */
+/* Removes all entries up to @index from this node's log, on disk and in libraft's memory. This
+ * completes some seconds after @index is applied, even on an idle cluster. It takes longer while
+ * the log is held for a member that is receiving a snapshot, or by sr_consensus_hold. A member that
+ * is down and lacks these entries will need a snapshot. Returns whether they are removed: call it
+ * until they are, and again after a restart. Does not block. Any thread. */
 bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index);
-/* From the next tick on, keep the entries from @index on on disk. 0: no longer. There is one such
- * hold. Any thread. */
+/* Retains the entries from @index onward on disk, starting with the next tick. 0 releases the hold.
+ * There is only one such hold. Any thread. */
 void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index);
-/* Stop everything in order, the applier too, and free it. Blocks. */
+/* Stops everything in order, including the applier, and frees @consensus. Blocks. */
 void sr_consensus_stop(struct sr_consensus *consensus);
 
-/* Propose a command. Any thread. False when too much waits already (SR_PROPOSALS_WAITING_MAX,
- * SR_PROPOSAL_BYTES_WAITING_MAX): nothing happened, and the caller keeps the proposal and answers
- * TOO_MANY_REQUESTS. Later refusals come as answers to its origin:
- *   NO_LEADER         not proposed: no leader for too long, or this node's disk does not answer
+/* Proposes a command. Any thread. Returns false if the queue is full (SR_PROPOSALS_WAITING_MAX,
+ * SR_PROPOSAL_BYTES_WAITING_MAX): nothing was proposed, and the caller keeps the proposal and
+ * responds with TOO_MANY_REQUESTS. Later failures are posted to the proposal's origin:
+ *   NO_LEADER         not proposed: no leader for too long, or this node's disk is stalled
  *   TIMED_OUT_LEADER  forwarded to a leader that was lost: outcome unknown
  *   TIMED_OUT         in the log of a leader that cannot commit it: outcome unknown
- *   TOO_MANY_REQUESTS the leader has too much to do; did not happen
- *   NO_SPACE          this node leads, and its disk is full; did not happen
- *   REQUEST_TOO_LARGE no log entry can hold it; did not happen
- *   STOPPED           this node is stopping; did not happen */
+ *   TOO_MANY_REQUESTS the leader is overloaded; not applied
+ *   NO_SPACE          this node is the leader, and its disk is full; not applied
+ *   REQUEST_TOO_LARGE does not fit in a log entry; not applied
+ *   STOPPED           this node is stopping; not applied */
 bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *proposal);
 
-/* Ask for the index of a linearizable read. False as above. The answer comes when this node has
- * applied everything that was acknowledged before the call: error NONE and the index. Otherwise it
- * is NO_LEADER, TIMED_OUT or STOPPED. If the leader changes in between, consensus asks the new one
- * by itself. */
+/* Requests the index for a linearizable read. Returns false as above. The result, NONE and the
+ * index, is posted once this node has applied everything that was acknowledged before the call.
+ * Errors: NO_LEADER, TIMED_OUT, STOPPED. After a leader change, the request is retried with the new
+ * leader. */
 bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read);
 
-/* What the leader last said of each member, in the cluster record or in libraft's configuration.
- * Returns how many there are. @ret_age_ms: how old that is; UINT64_MAX: nothing is known. Any
- * thread of any node. */
+/* Returns the number of members in the membership or in libraft's configuration, and their progress
+ * as last reported by the leader. @ret_age_ms is the age of that report, or UINT64_MAX if there is
+ * none. Any thread of any node. */
 size_t sr_consensus_progress(const struct sr_consensus *consensus,
                              struct sr_member_progress out[SR_MEMBERS_MAX], uint64_t *ret_age_ms);
-/* @member has fetched @bytes of a snapshot of this node, of @total. Both 0: it fetches none. Any
- * thread. */
+/* Records that @member has received @bytes of @total of a snapshot from this node. Both 0: no
+ * transfer is in progress. Any thread. */
 void sr_consensus_snapshot_progress(struct sr_consensus *consensus, uint64_t member, uint64_t bytes,
                                     uint64_t total);
 
-/* What this node knows now. Any thread. */
+/* Returns this node's current consensus status. Any thread. */
 void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus_info *ret_info);
 
-/* Tell the leader what this node found at a replica check. Without a leader, the report is lost.
- * Any thread. */
+/* Sends this node's hash for a consistency check to the leader. Without a leader, the report is
+ * dropped. Any thread. */
 void sr_consensus_report_hash(struct sr_consensus *consensus, uint64_t index, int64_t revision,
                               const uint8_t hash[32]);
-/* The newest report of each member that this node received while it led. Returns how many there
- * are. Any thread. */
+/* Copies the latest report of each member that this node received as the leader, and returns their
+ * number. Any thread. */
 size_t sr_consensus_hash_reports(const struct sr_consensus *consensus,
                                  struct sr_hash_report out[SR_MEMBERS_MAX]);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The environment that the core runs in, made of the real things: clock, log, links, state, and the
- * clients that wait for answers.
+ * Implements the core's environment for a real node: clock, log, peer links, state machine, and
+ * delivery of results to clients.
  */
 #include <errno.h>
 #include <string.h>
@@ -102,7 +102,7 @@ static bool env_send(void *arg, uint64_t member, const Strongroom__Envelope *env
 
 _Static_assert((int)SR_ENTRY_COMMAND == RAFT_COMMAND && (int)SR_ENTRY_BARRIER == RAFT_BARRIER &&
                    (int)SR_ENTRY_CONFIGURATION == RAFT_CHANGE,
-               "types of entries");
+               "entry types must match libraft's");
 
 static bool env_is_up(void *arg, uint64_t member)
 {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The reports of a replica check on their way to the leader. A report may get lost: then it is
- * missing from this check, and the next check brings another.
+ * Delivers the hash reports of a consistency check to the leader. A lost report is not resent; the
+ * next check produces another.
  */
 #include <string.h>
 
 #include "node/consensus/loop.h"
 
-/* Keep the newest report of each member. A new member replaces the oldest report. */
+/* Stores the latest report of each member. If the table is full, the oldest report is evicted. */
 static void store_report(struct sr_consensus *consensus, const struct sr_hash_report *report)
 {
     struct sr_consensus_hashes *hashes = &consensus->hashes;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The list of members that this node is linked to: who they are, where they are, and how we know.
+ * Maintains the list of members that this node is linked to: their identity, their address, and the
+ * source of that information.
  */
 #include <string.h>
 
@@ -57,7 +58,7 @@ struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_memb
     return link;
 }
 
-/* Whether another member has its address now. Then @member cannot be there any more. */
+/* Whether a current member has the address of @member, which then cannot be reached there. */
 static bool is_address_reused(const Strongroom__Membership *membership,
                               const Strongroom__MemberInfo *member)
 {

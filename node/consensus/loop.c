@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The consensus loop. In each turn, frames, mail and ticks go into the core. Before the loop waits
- * again (uv_prepare), the core acts on all of them at once, and the links send what has queued.
+ * Runs the consensus loop. Each iteration feeds frames, mailbox messages, and ticks into the core.
+ * Before the loop blocks again (uv_prepare), the core processes them together, and the links send
+ * their queued frames.
  */
 #include "node/consensus/loop.h"
 #include "base/alloc.h"
@@ -49,7 +50,7 @@ static void take_done(struct sr_consensus *consensus)
 static void take_applied(struct sr_consensus *consensus)
 {
     uint64_t applied = sr_store_applied_index(consensus->options.store);
-    sr_consensus_membership_sync(consensus); /* at least as of there */
+    sr_consensus_membership_sync(consensus); /* at least up to that index */
     sr_core_applied(consensus->core, applied);
 }
 
@@ -57,7 +58,7 @@ static void on_wake(void *arg)
 {
     struct sr_consensus *consensus = arg;
     if (atomic_load(&consensus->failed)) {
-        return; /* what waits is answered when the node stops, in a moment */
+        return; /* the node is about to stop, which fails all pending requests */
     }
     take_done(consensus);
     sr_core_log_full(consensus->core, atomic_load(&consensus->log_full));
@@ -127,7 +128,7 @@ static void stop_loop(void *arg)
     uv_stop(&consensus->loop);
 }
 
-/* Close all handles except the wake-up: other threads use it until they end. */
+/* Closes all handles except the wakeup handle, which other threads use until they exit. */
 static void close_handles(struct sr_consensus *consensus)
 {
     struct sr_peers *peers = consensus->peers;
@@ -147,7 +148,8 @@ static void on_group_commit_timer(uv_timer_t *timer)
     (void)timer;
 }
 
-/* While commands gather, the loop sleeps until all have come, or their time is up. */
+/* During a group commit, lets the loop sleep until all expected commands arrive or time runs
+ * out. */
 static void await_proposals(struct sr_consensus *consensus)
 {
     size_t missing = sr_core_group_missing(consensus->core);
@@ -178,7 +180,7 @@ static void on_prepare(uv_prepare_t *prepare)
     await_proposals(consensus);
     sr_peers_flush(consensus->peers);
     publish_info(consensus);
-    sr_mailbox_flush_wakeups(); /* last: followers have the longer way to their disks */
+    sr_mailbox_flush_wakeups(); /* last, because the path to the followers' disks is longer */
 }
 
 void sr_consensus_wake(void *arg)
@@ -202,7 +204,7 @@ void sr_consensus_applied(void *arg)
 int sr_consensus_loop_open(struct sr_consensus *consensus)
 {
     if (uv_loop_init(&consensus->loop) != 0) {
-        return SR_LIMIT; /* of file descriptors */
+        return SR_LIMIT; /* out of file descriptors */
     }
     if (!sr_wake_open(&consensus->wake, &consensus->loop, on_wake, consensus)) {
         sr_check(uv_loop_close(&consensus->loop) == 0);
@@ -229,7 +231,7 @@ static void run_loop(void *arg)
 void sr_consensus_loop_run(struct sr_consensus *consensus)
 {
     unsigned tick_ms = consensus->options.tick_ms;
-    publish_info(consensus); /* the services start from this node's role */
+    publish_info(consensus); /* services read this node's role at startup */
     sr_check(uv_timer_start(&consensus->tick, on_tick, tick_ms, tick_ms) == 0);
     sr_check(uv_prepare_start(&consensus->prepare, on_prepare) == 0);
     sr_check(uv_thread_create(&consensus->thread, run_loop, consensus) == 0);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of struct sr_consensus, for the files of this folder. Functions that any thread may
- * call are in consensus.c. The consensus loop is in loop.c.
+ * Defines struct sr_consensus for the files in this folder. consensus.c has the functions that any
+ * thread may call, and loop.c has the consensus loop.
  */
 #ifndef SR_NODE_CONSENSUS_LOOP_H
 #define SR_NODE_CONSENSUS_LOOP_H
@@ -19,31 +19,31 @@ struct sr_consensus_link {
     uint64_t id;
     char *name;
     char *address;
-    uint64_t incarnation; /* of its data directory; 0: not known */
-    bool is_leaving;      /* not in the record, perhaps in libraft's configuration */
-    bool is_learned;      /* only in a newer record, which another member has */
-    bool reports_removed; /* by its last word, we were removed */
+    uint64_t incarnation; /* of its data directory; 0: unknown */
+    bool is_leaving;      /* not in the membership, but possibly in libraft's configuration */
+    bool is_learned;      /* known only from a peer's newer membership */
+    bool reports_removed; /* it last reported that this node was removed */
 };
 struct sr_consensus_membership {
-    uint64_t epoch; /* of the cluster record that it follows; 0: it follows the options */
+    uint64_t epoch; /* of the applied membership; 0: the members are from the options */
     struct sr_consensus_link links[SR_PEERS_MAX];
     size_t link_count;
     size_t leaving_count;
     uint64_t *removed;
     size_t removed_count;
-    size_t rejected_count; /* how many of them, from the first, are refused for good */
+    size_t rejected_count; /* how many of them, from the start, are permanently rejected */
     bool is_self_removed;
-    uint64_t learned_epoch; /* the newest record of others that had a member unknown to us */
+    uint64_t learned_epoch; /* of the newest peer membership that had an unknown member */
 };
 
-/* How much of a snapshot of this node a member has fetched. On its way to the loop. */
+/* Progress of a snapshot that this node is sending, queued for the loop. */
 struct sr_consensus_snapshot {
     uint64_t member;
     uint64_t bytes;
     uint64_t total;
 };
 
-/* Reports of replica checks; see hash_reports.c. The info mutex guards them. */
+/* Consistency check reports; see hash_reports.c. Protected by info_mutex. */
 struct sr_consensus_hashes {
     struct sr_hash_report reports[SR_MEMBERS_MAX];
     size_t count;
@@ -51,14 +51,14 @@ struct sr_consensus_hashes {
     bool own_pending;
 };
 
-/* See truncate.c. What is not atomic belongs to the loop. */
+/* See truncate.c. The non-atomic fields belong to the loop. */
 struct sr_consensus_truncation {
     _Atomic uint64_t wanted;
     _Atomic uint64_t done;
     _Atomic uint64_t hold;
-    uint64_t index; /* of the round that runs; none does if that is done */
+    uint64_t index; /* target of the current truncation; idle if at most done */
     uint64_t since_ms;
-    uint64_t entry_after_ms; /* no entry is proposed before */
+    uint64_t entry_after_ms; /* earliest time to propose the next filler entry */
 };
 
 struct sr_consensus {
@@ -75,10 +75,10 @@ struct sr_consensus {
     uv_thread_t thread;
     struct sr_wake wake;
     uv_timer_t tick;
-    uv_timer_t group_commit; /* only there to cause a turn */
+    uv_timer_t group_commit; /* only triggers an iteration */
     uv_prepare_t prepare;
 
-    /* Into the loop. */
+    /* Input to the loop. */
     struct sr_mailbox proposals;
     struct sr_mailbox reads;
     struct sr_mailbox ops_done;
@@ -89,20 +89,20 @@ struct sr_consensus {
     atomic_bool log_full;
     atomic_bool stepping_down;
     atomic_bool yielding;
-    _Atomic uint64_t move_leader_to; /* 0: nobody */
-    atomic_bool stopping;            /* new calls are refused */
+    _Atomic uint64_t move_leader_to; /* 0: no request */
+    atomic_bool stopping;            /* new calls are rejected */
     atomic_bool failed;
 
     _Atomic uint64_t applied; /* by the storage thread; the loop may not know yet */
-    uint64_t applied_epoch;   /* of the cluster record; storage thread only */
-    atomic_bool is_backed_up; /* the loop may wait for the backlog of entries to shrink */
+    uint64_t applied_epoch;   /* of the membership; storage thread only */
+    atomic_bool is_backed_up; /* the loop may be waiting for the apply backlog to shrink */
 
-    /* Out of it. */
-    pthread_mutex_t *info_mutex; /* a pointer: readers of a const struct lock it, too */
-    pthread_cond_t info_changed; /* who leads */
+    /* Output of the loop. */
+    pthread_mutex_t *info_mutex; /* a pointer, so that it can be locked through a const struct */
+    pthread_cond_t info_changed; /* signaled when the leader changes */
     struct sr_consensus_info info;
-    _Atomic uint64_t info_at_ms; /* when the loop said so */
-    /* Under info_mutex too. */
+    _Atomic uint64_t info_at_ms; /* when the loop last published info */
+    /* Also protected by info_mutex. */
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t progress_count;
     uint64_t progress_at_ms;
@@ -111,42 +111,42 @@ struct sr_consensus {
     struct sr_consensus_hashes hashes;
 };
 
-/* links.c, on the loop or before it runs. Functions that add a link need room for one more. */
+/* links.c, on the loop or before it runs. Functions that add a link require a free slot. */
 void sr_consensus_link_close(struct sr_consensus_link *link);
 bool sr_consensus_links_has(const struct sr_consensus_membership *membership, uint64_t id);
 void sr_consensus_links_add(struct sr_consensus_membership *to, uint64_t id, const char *name,
                             const char *address);
 struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_membership *to,
                                                         const Strongroom__MemberInfo *member);
-/* Add the members that leave by @from, as far as there is room. @is_learned: @from is not our own
- * record, but another member's. */
+/* Adds the leaving members of @from, while slots are free. @is_learned: @from is a peer's
+ * membership, not the applied one. */
 void sr_consensus_links_add_leaving(struct sr_consensus_membership *to,
                                     const Strongroom__Membership *from, bool is_learned);
-/* The member @from says where @member is. This counts only if @from is @member itself, or if, as
- * far as we know, nobody has taken that place yet. */
+/* Updates the address of @member as reported by member @from. Takes effect only if @from is @member
+ * itself, or if no node is known to have claimed that member slot. */
 void sr_consensus_links_move(struct sr_consensus_membership *membership,
                              const Strongroom__MemberInfo *member, uint64_t from);
 
-/* membership.c, on the loop or before it runs: follow the record that the state has applied. */
+/* membership.c, on the loop or before it runs: tracks the applied membership. */
 void sr_consensus_membership_init(struct sr_consensus *consensus,
                                   const struct sr_consensus_member *members, size_t count);
 void sr_consensus_membership_sync(struct sr_consensus *consensus);
-/* Tell @member the record as applied. */
+/* Sends the applied membership to @member. */
 void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member);
-/* @member has told us its cluster record, @from. */
+/* Handles the membership @from, sent by @member. */
 void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
                                       const Strongroom__Membership *from);
-/* @member says that we were removed (@reports_removed), or accepts our links. */
+/* Records whether @member reports this node as removed (@reports_removed), or accepts its links. */
 void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member,
                                     bool reports_removed);
 void sr_consensus_membership_close(struct sr_consensus *consensus);
-/* At the start: find members that the record does not know yet. */
+/* At startup, finds members that are not in the applied membership yet. */
 void sr_consensus_membership_complete(struct sr_consensus *consensus);
-/* Our own log names @member. Link to it while it is in libraft's configuration. */
+/* Links to @member, found in the local log, for as long as it is in libraft's configuration. */
 void sr_consensus_membership_learn(struct sr_consensus *consensus,
                                    const Strongroom__MemberInfo *member);
 
-/* unapplied.c: call sr_consensus_membership_learn for each member in the log beyond the state. */
+/* unapplied.c: calls sr_consensus_membership_learn for each member in unapplied log entries. */
 void sr_consensus_unapplied_read(struct sr_consensus *consensus);
 
 /* truncate.c, on the loop */
@@ -159,19 +159,19 @@ void sr_consensus_hashes_send(struct sr_consensus *consensus);
 
 /* env.c */
 struct sr_core_env sr_consensus_env(struct sr_consensus *consensus);
-/* The node must stop. Only the first call counts. Any thread. @arg: the consensus. */
+/* Reports a fatal error. Only the first call has an effect. Any thread. @arg: the consensus. */
 void sr_consensus_fail(void *arg, const struct sr_err *err);
 
-/* loop.c: open the loop and its handles on the calling thread; then run it on its own. */
+/* loop.c: opens the loop and its handles on the calling thread, then runs it on its own thread. */
 int sr_consensus_loop_open(struct sr_consensus *consensus);
 void sr_consensus_loop_run(struct sr_consensus *consensus);
-/* Close links and tick, end the thread. sr_consensus_wake is still allowed after this. */
+/* Closes the links and the tick timer, and joins the thread. sr_consensus_wake remains valid. */
 void sr_consensus_loop_stop(struct sr_consensus *consensus);
 void sr_consensus_loop_close(struct sr_consensus *consensus);
-/* Wake the loop: mailboxes call this. */
+/* Wakes the loop. Called by the mailboxes. */
 void sr_consensus_wake(void *arg);
-/* Storage thread: entries were applied. This wakes the loop only if something waits for that.
- * Otherwise it learns of them in its next turn. */
+/* Called on the storage thread after entries were applied. Wakes the loop only if something is
+ * waiting for that; otherwise the loop notices in its next iteration. */
 void sr_consensus_applied(void *arg);
 
 #endif

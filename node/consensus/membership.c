@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The applied cluster record decides who is linked, and whom the core wants as members. Before
- * there is a record, those are the members that this node was started with.
+ * Derives the peer links and the core's desired members from the applied membership or, before
+ * there is one, from the members that this node was started with.
  *
- * A removed member stays linked until libraft's committed configuration is without it: its vote may
- * be needed to commit that very change. The record keeps its address for nodes that start in
- * between. Only then is the member told, by refusing its hello. If this node is the removed one, it
- * does not stop earlier either.
+ * A removed member stays linked until it has left libraft's committed configuration, because its
+ * vote may be needed to commit that change. The membership keeps its address for nodes that start
+ * in the meantime. Only then is the member informed, by rejecting its hello. A removed node
+ * likewise does not stop before then.
  *
- * What another member says of the members is hearsay (decision 0040). It may bring us members that
- * we do not know, and its own address. What it says of members that we know does not count. We
- * believe that we were removed when most of the others say so.
+ * A membership sent by a peer is only a hint (decision 0040). It can add unknown members and update
+ * the sender's own address, but cannot change other known members. This node accepts that it was
+ * removed only if a majority of the other members report it.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -31,7 +31,7 @@ static bool is_removed(const struct sr_consensus_membership *membership, uint64_
     return false;
 }
 
-/* Whether @id may still be asked for its vote. */
+/* Whether the vote of @id may still be needed. */
 static bool is_configured(struct sr_consensus *consensus, uint64_t id)
 {
     const struct raft *raft = sr_core_raft(consensus->core);
@@ -46,9 +46,9 @@ static bool is_configured(struct sr_consensus *consensus, uint64_t id)
     return false;
 }
 
-/* Whether a member may have a vote. A node that has taken its place, but has not published yet, may
- * still lose everything and ask for its identity again. It must not have a vote that it could
- * forget. */
+/* Whether @member may be a voter. A node that has claimed its member slot but not yet published
+ * itself may lose its data and request its identity again, and would then have lost any vote that
+ * it cast. */
 static bool can_vote(const Strongroom__MemberInfo *member)
 {
     return member->voter && member->token_hash.len == 0;
@@ -78,7 +78,8 @@ static void update_core(struct sr_consensus *consensus, const Strongroom__Member
     update_core_learned(consensus);
 }
 
-/* Put those who are needed no more first. Only they are refused for good. Returns how many. */
+/* Moves the removed members that are no longer needed to the front, and returns their number. Only
+ * those are permanently rejected. */
 static size_t sort_removed(struct sr_consensus *consensus)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
@@ -120,7 +121,7 @@ static void update_peers(struct sr_consensus *consensus)
                          (struct sr_peer_removed){membership->removed, membership->rejected_count});
 }
 
-/* Link to the members of the record, and keep older links that are still needed. */
+/* Links to the members of @from, and keeps older links that are still needed. */
 static void relink(struct sr_consensus *consensus, const Strongroom__Membership *from)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
@@ -155,7 +156,7 @@ static void relink(struct sr_consensus *consensus, const Strongroom__Membership 
     update_peers(consensus);
 }
 
-/* Drop links that are not needed any more. */
+/* Drops links that are no longer needed. */
 static void release_links(struct sr_consensus *consensus)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
@@ -183,7 +184,7 @@ void sr_consensus_membership_learn(struct sr_consensus *consensus,
         sr_consensus_links_add_member(membership, member)->is_leaving = true;
         membership->leaving_count++;
     } else {
-        sr_consensus_links_move(membership, member, 0); /* it had no name when its place was made */
+        sr_consensus_links_move(membership, member, 0); /* its slot was created without a name */
     }
 }
 
@@ -255,8 +256,8 @@ static void broadcast(struct sr_consensus *consensus)
     }
 }
 
-/* Link to a member that is only in a newer record than ours. We may lack the latest entries, and
- * the leader may be a member that we do not know yet. */
+/* Links to a member that appears only in a peer's newer membership. This node may lack the latest
+ * entries, and the leader may be a member that it does not know yet. */
 static bool apply_hint(struct sr_consensus_membership *membership, uint64_t from,
                        const Strongroom__MemberInfo *member)
 {
@@ -281,7 +282,8 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
     struct sr_consensus_membership *membership = &consensus->membership;
     bool has_new_members = false;
     if (from != NULL && from->epoch < membership->epoch) {
-        sr_consensus_membership_send(consensus, member); /* its old record may lack the leader */
+        sr_consensus_membership_send(consensus,
+                                     member); /* its stale membership may lack the leader */
     }
     if (from == NULL || from->n_members > SR_MEMBERS_MAX || consensus->peers == NULL ||
         from->epoch <= membership->epoch) {
@@ -294,7 +296,7 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
     if (has_new_members) {
         membership->learned_epoch =
             from->epoch > membership->learned_epoch ? from->epoch : membership->learned_epoch;
-        sr_log(SR_LOG_INFO, "consensus", "hears of newer members",
+        sr_log(SR_LOG_INFO, "consensus", "discovered new members from a peer's newer membership",
                "from=%016" PRIx64 " epoch=%" PRIu64 " own_epoch=%" PRIu64, member, from->epoch,
                membership->epoch);
     }
@@ -302,7 +304,7 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
     update_peers(consensus);
 }
 
-/* Believe a majority of the others only: a single member may lie. */
+/* Requires a majority of the other members, because a single one may be faulty. */
 void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member,
                                     bool reports_removed)
 {
@@ -323,13 +325,15 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
     }
     if (deny > others / 2) {
         struct sr_err err;
-        sr_err_set(&err, SR_REMOVED,
-                   "this member was removed from the cluster, say %u of the %u others", deny,
-                   others);
+        sr_err_set(
+            &err, SR_REMOVED,
+            "this member was removed from the cluster, as reported by %u of the %u other members",
+            deny, others);
         sr_consensus_fail(consensus, &err);
     } else if (is_new) {
-        sr_log(SR_LOG_WARN, "consensus", "a member says that this one was removed",
-               "member=%016" PRIx64 " say_so=%u others=%u hint=\"if it is true, stop this node\"",
+        sr_log(SR_LOG_WARN, "consensus", "a peer reports that this member was removed",
+               "member=%016" PRIx64
+               " reports=%u others=%u hint=\"if the member was removed, stop this node\"",
                member, deny, others);
     }
 }
@@ -352,7 +356,7 @@ void sr_consensus_membership_sync(struct sr_consensus *consensus)
         size_t before = consensus->membership.link_count;
         release_links(consensus);
         if (consensus->membership.link_count < before) {
-            broadcast(consensus); /* whoever has a newer record answers with it */
+            broadcast(consensus); /* peers with a newer membership reply with it */
         }
     }
     stop_if_removed(consensus);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One change at a time: whoever holds the turn proposes it and waits at the mailbox for the answer.
- * Answers to earlier changes, whose callers have given up, are dropped there.
+ * Proposes one command at a time: the caller holds the mutex and waits on the mailbox for the
+ * result. Results of earlier commands that timed out are dropped.
  */
 #include "node/consensus/proposer.h"
 
@@ -11,7 +11,7 @@
 #include "proto/command.h"
 
 struct sr_proposer {
-    pthread_mutex_t mutex; /* held by who proposes; guards sequence */
+    pthread_mutex_t mutex; /* held while proposing; protects sequence */
     struct sr_mailbox mailbox;
     uint64_t origin;
     uint64_t sequence;
@@ -22,7 +22,7 @@ struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
 {
     struct sr_proposer *proposer = sr_zalloc(sizeof(*proposer));
     pthread_mutex_init(&proposer->mutex, NULL);
-    sr_mailbox_init(&proposer->mailbox, 1, NULL, NULL); /* answers ignore this bound */
+    sr_mailbox_init(&proposer->mailbox, 1, NULL, NULL); /* results ignore this limit */
     proposer->origin = sr_origins_add(origins, &proposer->mailbox);
     return proposer;
 }
@@ -57,11 +57,11 @@ void sr_proposer_stop(struct sr_proposer *proposer)
 {
     atomic_store(&proposer->consensus, NULL);
     sr_mailbox_wake(&proposer->mailbox);
-    pthread_mutex_lock(&proposer->mutex); /* wait until nobody is proposing any more */
+    pthread_mutex_lock(&proposer->mutex); /* wait for the current caller to return */
     pthread_mutex_unlock(&proposer->mutex);
 }
 
-/* protobuf-c has no const, but does not write when it packs. */
+/* Casts away const. protobuf-c does not use const, but does not write while packing. */
 static void *unconst(const void *memory)
 {
     union {
@@ -71,7 +71,7 @@ static void *unconst(const void *memory)
     return cast.out;
 }
 
-/* NULL: it is too large. */
+/* Returns NULL if the command is too large. */
 static struct sr_proposal *make_proposal(const struct sr_proposer *proposer,
                                          Strongroom__Command *command, const char *actor)
 {
@@ -89,7 +89,7 @@ static struct sr_proposal *make_proposal(const struct sr_proposer *proposer,
     return NULL;
 }
 
-/* The outcome, if it has come. Outcomes of earlier changes are dropped. */
+/* Takes the result of the current command, if it has arrived, and drops earlier results. */
 static bool take_result(struct sr_proposer *proposer, enum sr_api_error *ret_error)
 {
     struct sr_msg *list = sr_mailbox_take(&proposer->mailbox);
@@ -122,7 +122,7 @@ static enum sr_api_error await_result(struct sr_proposer *proposer, unsigned tim
     return error;
 }
 
-/* @command has only its operation; the rest is filled in here. */
+/* Only the operation of @command must be set; this fills in the rest. */
 static enum sr_api_error propose_command(struct sr_proposer *proposer, Strongroom__Command *command,
                                          const char *actor, unsigned timeout_ms)
 {
@@ -213,11 +213,11 @@ enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *op
                                     const char *detail, const char *actor, unsigned timeout_ms)
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
-    Strongroom__V1__AuditEvent note = STRONGROOM__V1__AUDIT_EVENT__INIT;
-    note.operation = unconst(operation);
-    note.outcome = unconst("ok");
-    note.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, unconst(detail)};
+    Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
+    event.operation = unconst(operation);
+    event.outcome = unconst("ok");
+    event.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, unconst(detail)};
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
-    change.event = &note;
+    change.event = &event;
     return sr_proposer_audit_change(proposer, &change, actor, timeout_ms);
 }

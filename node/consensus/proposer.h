@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes that a node proposes on its own account, and whose outcome it waits for: of the cluster
- * record, and of the backup catalogue. For threads that may block, never for a loop.
+ * Proposes commands on behalf of the node itself, such as changes to the membership or the backup
+ * catalog, and waits for their result. The calls block, so they must not be made on an event loop.
  */
 #ifndef SR_NODE_CONSENSUS_PROPOSER_H
 #define SR_NODE_CONSENSUS_PROPOSER_H
@@ -16,28 +16,28 @@
 
 struct sr_proposer;
 
-/* Call it before consensus starts, since it adds an origin. */
+/* Call before consensus starts, because it adds an origin. */
 struct sr_proposer *sr_proposer_new(struct sr_origins *origins);
-/* Call it after consensus has stopped: until then, answers may come. NULL is fine. */
+/* Call after consensus has stopped; results can arrive until then. Accepts NULL. */
 void sr_proposer_free(struct sr_proposer *proposer);
 
-/* Call it once, when consensus runs. */
+/* Call once, when consensus is running. */
 void sr_proposer_start(struct sr_proposer *proposer, struct sr_consensus *consensus);
-/* Call it before consensus stops. Whoever waits gets STOPPED, and so does each later call. */
+/* Call before consensus stops. Pending and later calls return STOPPED. */
 void sr_proposer_stop(struct sr_proposer *proposer);
 
-/* Propose @change in the name of @actor, which the command records. Wait until this node has
- * applied it, or it is refused, or @timeout_ms are over (TIMED_OUT: outcome unknown). Callers take
- * turns. Before the start it returns STOPPED. Any thread but a loop. */
+/* Proposes @change on behalf of @actor, which the command records. Waits until this node has
+ * applied it, it is rejected, or @timeout_ms has passed (TIMED_OUT: outcome unknown). Calls are
+ * serialized. Returns STOPPED before sr_proposer_start. Any thread except an event loop. */
 enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
                                      const Strongroom__ClusterChange *change, const char *actor,
                                      unsigned timeout_ms);
 
-/* The same for the backup catalogue. */
+/* The same for the backup catalog. */
 enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
                                      const Strongroom__BackupChange *change, const char *actor,
                                      unsigned timeout_ms);
-/* The same for the record of erasures. */
+/* The same for the erasure state. */
 enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
                                       const Strongroom__ErasureChange *change, const char *actor,
                                       unsigned timeout_ms);
@@ -45,15 +45,15 @@ enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
 enum sr_api_error sr_proposer_revision_time(struct sr_proposer *proposer, int64_t revision,
                                             uint64_t time_ms, const char *actor,
                                             unsigned timeout_ms);
-/* The same for a compaction to @revision, as a client asks for it. */
+/* The same for a compaction to @revision, as a client would request it. */
 enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,
                                       const char *actor, unsigned timeout_ms);
 /* The same for the audit log. */
 enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
                                            const Strongroom__V1__AuditChange *change,
                                            const char *actor, unsigned timeout_ms);
-/* Put an event into the audit log: @operation as "node.unseal", and a @detail without secrets. NONE
- * also while the audit is off. */
+/* Records an audit event with an @operation such as "node.unseal" and a @detail that contains no
+ * secrets. Also returns NONE while auditing is off. */
 enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,
                                     const char *detail, const char *actor, unsigned timeout_ms);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Draws origins, and posts answers to their mailboxes. An answer ignores the bound of the mailbox.
- * One for an unknown origin is dropped.
+ * Generates origins and posts results to their mailboxes. Results ignore the mailbox's limit, and
+ * are dropped if the origin is unknown.
  */
 #include "node/consensus/result.h"
 

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lets the log forget its entries early, because they hold or need a key that is to be destroyed.
+ * Removes log entries early because they contain or depend on a key that is to be destroyed.
  *
- *   applied ─► its segment ends ─► the others have that segment ─► libraft's snapshot ─► released
+ *   applied ─► its segment is closed ─► peers have that segment ─► libraft's snapshot ─► released
  *
- * Only a further entry ends a segment or allows a snapshot. If clients bring none, a replica check
- * does, which changes nothing.
+ * Closing a segment or taking a snapshot requires a further entry. If clients write none, a
+ * consistency check is proposed, which changes no data.
  */
 #include "base/check.h"
 #include "node/consensus/loop.h"
 #include "proto/command.h"
 #include "storage/encryption/aead.h"
 
-/* How long members that lag are waited for. */
+/* How long to wait for lagging members. */
 #define LAG_TIMEOUT_MS 10000
 #define ENTRY_PAUSE_MS 300
 
@@ -21,11 +21,11 @@ bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index)
     struct sr_consensus_truncation *truncation = &consensus->truncation;
     if (index < consensus->options.log_state.first_index) {
         uint64_t hold = atomic_load(&truncation->hold);
-        return hold == 0 || hold > index; /* or its holder may still have them */
+        return hold == 0 || hold > index; /* otherwise the holder may still have them */
     }
     uint64_t wanted = 0;
     while (wanted < index && !atomic_compare_exchange_weak(&truncation->wanted, &wanted, index)) {
-        /* it only grows */
+        /* keep the maximum */
     }
     return atomic_load(&truncation->done) >= index;
 }
@@ -35,7 +35,8 @@ void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index)
     atomic_store(&consensus->truncation.hold, index);
 }
 
-/* The pauses grow while it does not help, as on a full disk. Nobody waits for the answer. */
+/* Proposes a filler entry, and ignores its result. Backs off if there is no progress, as on a full
+ * disk. */
 static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
 {
     struct sr_consensus_truncation *truncation = &consensus->truncation;
@@ -50,7 +51,7 @@ static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
     change.check = &check;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     sr_random_bytes(&command.origin, sizeof(command.origin));
-    command.origin |= 1; /* 0 is the core's own */
+    command.origin |= 1; /* 0 is reserved for the core */
     command.wall_ms = sr_clock_wall_ms();
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
     command.cluster = &change;
@@ -62,7 +63,7 @@ static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
     }
 }
 
-/* Whether a member that is up could not go on from the log after @index. */
+/* Whether a member that is up could not continue from a log that starts after @index. */
 static bool is_needed(const struct sr_consensus *consensus, uint64_t index)
 {
     for (size_t i = 0; i < consensus->progress_count; i++) {

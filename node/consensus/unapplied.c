@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How a node that starts finds its fellow members. Its log has libraft's configuration, but perhaps
- * not the state that says where those members are. The missing entries are applied only once
- * somebody leads, and to elect a leader may take the votes of those very members. So this file
- * reads their addresses from entries in the log that are not applied yet.
+ * Reads member addresses from unapplied log entries at startup. The log has libraft's
+ * configuration, but the applied state may not have the addresses of its members yet. Those entries
+ * are applied only once there is a leader, and electing one may require the votes of those members.
  */
 #include "base/alloc.h"
 #include "base/log.h"
@@ -35,7 +34,7 @@ static void learn(struct sr_consensus *consensus, const Strongroom__ClusterChang
     }
 }
 
-/* A batch that cannot be read is found when it is applied. */
+/* An unreadable batch is ignored here, and reported when it is applied. */
 static void read_batch(struct sr_consensus *consensus, struct sr_bytes data)
 {
     struct sr_batch_reader batch;
@@ -62,8 +61,8 @@ void sr_consensus_unapplied_read(struct sr_consensus *consensus)
     for (; index <= consensus->options.log_state.last_index; index++) {
         struct sr_raftlog_entry entry;
         if (sr_raftlog_read(consensus->options.log, index, &scratch, &entry, &err) != SR_OK) {
-            sr_log(SR_LOG_WARN, "consensus", "cannot look for members in the log", "reason=\"%s\"",
-                   err.text);
+            sr_log(SR_LOG_WARN, "consensus", "failed to read member addresses from the Raft log",
+                   "reason=\"%s\"", err.text);
             break;
         }
         if (entry.type == SR_ENTRY_COMMAND) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Two threads, each with a mailbox. The writer takes all ops that wait and syncs them as one group;
- * the worker takes tasks, and prepares the next segment when the writer asks for one.
+ * Runs the log writer and worker threads, each with a mailbox. The writer syncs all queued ops as
+ * one group. The worker runs tasks, and preallocates the next segment at the writer's request.
  */
 #include "node/consensus/writer.h"
 
@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/log.h"
 
-/* How often to try again on a full disk. It gets space by itself, or from an operator. */
+/* Retry interval on a full disk. Space may be freed automatically or by an operator. */
 #define FULL_RETRY_MS 1000
 #define UNBOUNDED     SIZE_MAX
 
@@ -19,10 +19,10 @@ struct sr_writer {
     pthread_t worker_thread;
     struct sr_mailbox ops;
     struct sr_mailbox tasks;
-    struct sr_mailbox pause; /* the writer waits here on a full disk; it is only kicked */
+    struct sr_mailbox pause; /* the writer sleeps here on a full disk; carries no messages */
     atomic_bool stop;
     atomic_bool failed;
-    atomic_bool prepare; /* asks the worker for a segment, until it has tried */
+    atomic_bool prepare; /* requests a segment; cleared once the worker has tried */
 };
 
 static void fail_writer(struct sr_writer *writer, const struct sr_err *err)
@@ -56,7 +56,7 @@ static void queue_op(struct sr_raftlog *log, const struct sr_core_op *op)
     }
 }
 
-/* Write and sync one group. If the disk is full, wait: everything stays queued in the log. */
+/* Writes and syncs one group. Retries on a full disk, while the ops stay queued in the log. */
 static void write_group(struct sr_writer *writer, struct sr_msg *list)
 {
     struct sr_err err;
@@ -68,20 +68,21 @@ static void write_group(struct sr_writer *writer, struct sr_msg *list)
     while (status == SR_NO_SPACE && !is_stopped(writer)) {
         if (!full) {
             full = true;
-            sr_log(SR_LOG_ERROR, "consensus", "the log waits for space", "reason=\"%s\"", err.text);
+            sr_log(SR_LOG_ERROR, "consensus", "Raft log out of disk space; writes are paused",
+                   "reason=\"%s\"", err.text);
             writer->options.on_full(writer->options.arg, true);
         }
         sr_mailbox_wait(&writer->pause, FULL_RETRY_MS);
         status = sr_raftlog_sync(writer->options.log, &err);
     }
     if (full && status == SR_OK) {
-        sr_log(SR_LOG_INFO, "consensus", "the log has space again", "");
+        sr_log(SR_LOG_INFO, "consensus", "Raft log space available again; resuming writes", "");
         writer->options.on_full(writer->options.arg, false);
     }
     if (status == SR_OK) {
         sr_mailbox_post_list(writer->options.ops_done, list);
     } else if (!is_stopped(writer)) {
-        sr_err_prefix(&err, "write log");
+        sr_err_prefix(&err, "failed to write the Raft log");
         fail_writer(writer, &err);
     }
 }
@@ -125,8 +126,8 @@ static void prepare(struct sr_writer *writer)
 {
     struct sr_err err;
     int status = sr_raftlog_prepare(writer->options.log, &err);
-    if (status != SR_OK && status != SR_NO_SPACE) { /* without space the writer will say so */
-        sr_err_prefix(&err, "prepare log segment");
+    if (status != SR_OK && status != SR_NO_SPACE) { /* the writer reports a full disk */
+        sr_err_prefix(&err, "failed to preallocate a Raft log segment");
         fail_writer(writer, &err);
     }
 }
@@ -149,7 +150,7 @@ static void *worker_main(void *arg)
     return NULL;
 }
 
-/* ---- from outside ---- */
+/* ---- public interface ---- */
 
 struct sr_writer *sr_writer_start(const struct sr_writer_options *options)
 {
@@ -190,7 +191,7 @@ void sr_writer_op(struct sr_writer *writer, struct sr_core_op *op)
 void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task)
 {
     if (task->kind == SR_CORE_FETCH) {
-        sr_raftlog_set_urgent(writer->options.log, true); /* a follower waits */
+        sr_raftlog_set_urgent(writer->options.log, true); /* a follower is waiting */
     }
     sr_mailbox_post_always(&writer->tasks, &task->msg);
 }

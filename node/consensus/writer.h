@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The two threads beside the consensus loop that may wait for the disk. The writer appends to the
- * log: everything that has queued becomes one write and one sync. The worker does the tasks of the
- * core (it reads old entries for followers, writes snapshot metadata, releases old log) and
- * prepares segments.
+ * Performs the consensus loop's disk I/O on two threads. The writer appends to the log, combining
+ * all queued ops into one write and one sync. The worker preallocates segments and runs the core's
+ * tasks: reading old entries for followers, writing snapshot metadata, and releasing old segments.
  */
 #ifndef SR_NODE_CONSENSUS_WRITER_H
 #define SR_NODE_CONSENSUS_WRITER_H
@@ -14,22 +13,22 @@ struct sr_writer;
 
 struct sr_writer_options {
     struct sr_raftlog *log;
-    /* Where to post ops that are durable, oldest first, and tasks that are done. */
+    /* Receive durable ops, oldest first, and completed tasks. */
     struct sr_mailbox *ops_done;
     struct sr_mailbox *tasks_done;
-    /* The disk is full, or no longer. Called on the writer's thread. */
+    /* Called on the writer thread when the disk becomes full, and when it has space again. */
     void (*on_full)(void *arg, bool full);
-    /* Nothing is written any more. Called on one of the two threads. */
+    /* Reports a fatal error, after which nothing is written. Called on either thread. */
     void (*on_failure)(void *arg, const struct sr_err *err);
     void *arg;
 };
 
 struct sr_writer *sr_writer_start(const struct sr_writer_options *options);
-/* Finish the write that is under way, drop the rest, and free the writer. Tasks that were not done
- * are freed, too. Ops are not: they belong to the core. */
+/* Finishes the current write, drops the rest, and frees the writer and its unfinished tasks. Ops
+ * are not freed: they belong to the core. */
 void sr_writer_stop(struct sr_writer *writer);
 
-/* Call both from one thread, in order. libraft bounds how many ops there are. */
+/* Call both from one thread, in order. libraft limits the number of ops. */
 void sr_writer_op(struct sr_writer *writer, struct sr_core_op *op);
 void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task);
 

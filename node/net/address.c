@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Cuts "host:port" at its last colon and lets getaddrinfo read the two parts. An IPv6 address needs
- * brackets, because it has colons of its own.
+ * Splits "host:port" at its last colon, and parses both parts with getaddrinfo. An IPv6 address
+ * must be in brackets, because it contains colons.
  */
 #include "node/net/address.h"
 
@@ -66,8 +66,8 @@ static int resolve(const char *text, int flags, struct sockaddr_storage *ret_add
     int failure = getaddrinfo(host, port, &hints, &found);
     if (failure != 0) {
         bool numeric = (flags & AI_NUMERICHOST) != 0;
-        return sr_err_set(err, numeric ? SR_NOT_FOUND : SR_NETWORK, "look up \"%.255s\": %s", host,
-                          gai_strerror(failure));
+        return sr_err_set(err, numeric ? SR_NOT_FOUND : SR_NETWORK,
+                          "failed to resolve \"%.255s\": %s", host, gai_strerror(failure));
     }
     sr_check(found != NULL && found->ai_addrlen <= sizeof(*ret_address));
     memset(ret_address, 0, sizeof(*ret_address));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Addresses of sockets, written as "host:port" in the configuration and in logs.
+ * Parses and formats socket addresses, written as "host:port" in the configuration and in logs.
  */
 #ifndef SR_NODE_NET_ADDRESS_H
 #define SR_NODE_NET_ADDRESS_H
@@ -10,27 +10,26 @@
 
 #include "base/err.h"
 
-/* The longest DNS name (RFC 1035) and the longest numeric address, with the 0. */
+/* Fits the longest DNS name (RFC 1035) or numeric address, including the NUL. */
 #define SR_HOST_TEXT_MAX 256
-/* "[" IPv6 with scope "]:65535", with the 0. */
+/* "[" IPv6 with scope "]:65535", including the NUL. */
 #define SR_ADDRESS_TEXT_MAX 72
 
-/* Resolve @text ("127.0.0.1:2379", "[::1]:2379", "db-1.zone-a:2380") to one address. Looking up a
- * name may block, so never call this on an event loop. SR_INVALID for a malformed text, SR_NETWORK
- * for an unknown name. */
+/* Resolves @text ("127.0.0.1:2379", "[::1]:2379", "db-1.zone-a:2380") to one address. May block, so
+ * never call it on an event loop. SR_INVALID: malformed text. SR_NETWORK: unknown name. */
 int sr_address_resolve(const char *text, struct sockaddr_storage *ret_address, struct sr_err *err);
 
-/* As sr_address_resolve, but never looks up a name and so never blocks: SR_NOT_FOUND for a name. */
+/* Like sr_address_resolve, but never blocks: returns SR_NOT_FOUND for a host name. */
 int sr_address_numeric(const char *text, struct sockaddr_storage *ret_address, struct sr_err *err);
 
-/* Cut @text into host (without brackets) and decimal port. SR_INVALID when malformed. */
+/* Splits @text into host (without brackets) and decimal port. SR_INVALID if it is malformed. */
 int sr_address_split(const char *text, char ret_host[SR_HOST_TEXT_MAX], char ret_port[6],
                      struct sr_err *err);
 
-/* Write @address as text for logs; "?" for a family that is not IP. */
+/* Formats @address for logs; "?" for a family other than IP. */
 void sr_address_format(const struct sockaddr *address, char out[SR_ADDRESS_TEXT_MAX]);
 
-/* The size of the address structure that the family of @address uses. */
+/* Returns the size of the address structure for the family of @address. */
 socklen_t sr_address_size(const struct sockaddr_storage *address);
 
 #endif

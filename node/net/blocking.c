@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The socket itself never blocks. A call tries, and when OpenSSL needs the socket to be ready it
- * waits in poll. It waits in short slices, so that it notices soon when the node stops.
+ * Implements blocking TLS on a nonblocking socket. When OpenSSL needs the socket to be ready, the
+ * call waits in poll, with a short timeout so that it notices promptly when the node stops.
  */
 #include "node/net/blocking.h"
 
@@ -24,7 +24,7 @@
 #include "node/net/stream_internal.h"
 #include "node/net/tls_internal.h"
 
-/* How long to wait, at the end, until the other side has closed too. */
+/* How long a shutdown waits for the peer to close its side. */
 #define SHUTDOWN_TIMEOUT_MS 1000
 
 static uint64_t deadline_after(unsigned timeout_ms)
@@ -40,13 +40,12 @@ int blocking_check(struct sr_blocking *blocking, struct sr_err *err)
     if (blocking->tls != NULL &&
         sr_tls_revalidate(blocking->ssl, &blocking->validation) >= SR_TLS_CA_DROPPED) {
         blocking->is_broken = true;
-        return sr_err_set(err, SR_NETWORK,
-                          "the certificate of the other side is no longer trusted");
+        return sr_err_set(err, SR_NETWORK, "the peer's certificate is no longer trusted");
     }
     return SR_OK;
 }
 
-/* Wait until the socket is ready for @events. */
+/* Waits until the socket is ready for @events. */
 static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadline_ms,
                     struct sr_err *err)
 {
@@ -57,8 +56,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
         }
         uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
         if (now_ms >= deadline_ms) {
-            return sr_err_set(err, SR_TIMEOUT,
-                              "the other side did not send or take all bytes in time");
+            return sr_err_set(err, SR_TIMEOUT, "timed out waiting for the peer");
         }
         uint64_t left_ms = deadline_ms - now_ms;
         struct pollfd watched = {.fd = blocking->fd, .events = events};
@@ -82,11 +80,11 @@ int blocking_wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadl
     }
     blocking->is_broken = what != SSL_ERROR_ZERO_RETURN;
     if (what == SSL_ERROR_ZERO_RETURN) {
-        return sr_err_set(err, SR_NETWORK, "the other side closed the connection");
+        return sr_err_set(err, SR_NETWORK, "connection closed by the peer");
     }
     if (what == SSL_ERROR_SYSCALL) {
         ERR_clear_error();
-        return failed == 0 ? sr_err_set(err, SR_NETWORK, "the other side hung up")
+        return failed == 0 ? sr_err_set(err, SR_NETWORK, "the peer disconnected")
                            : sr_err_errno(err, SR_NETWORK, failed, "connection");
     }
     return sr_tls_describe_error(blocking->ssl, blocking->server_name, err);
@@ -118,8 +116,8 @@ static int connect_fd(struct sr_blocking *blocking, const struct addrinfo *to, u
                        : sr_err_errno(err, SR_NETWORK, failed, "connect to %s", blocking->address);
 }
 
-/* Try the addresses one after the other. Each gets its share of the time, so that one that never
- * answers cannot use it up. */
+/* Tries the addresses in order. Each gets a share of the time, so that an unresponsive one cannot
+ * use all of it. */
 static int connect_any(struct sr_blocking *blocking, const struct addrinfo *found,
                        uint64_t deadline_ms, struct sr_err *err)
 {
@@ -154,14 +152,15 @@ static int connect_by_name(struct sr_blocking *blocking, const char *address, ui
     struct addrinfo *found = NULL;
     int failure = getaddrinfo(host, port, &hints, &found);
     if (failure != 0) {
-        return sr_err_set(err, SR_NETWORK, "look up \"%.255s\": %s", host, gai_strerror(failure));
+        return sr_err_set(err, SR_NETWORK, "failed to resolve \"%.255s\": %s", host,
+                          gai_strerror(failure));
     }
     status = connect_any(blocking, found, deadline_ms, err);
     freeaddrinfo(found);
     return status;
 }
 
-/* Tell OpenSSL which name, or which number, the server's certificate must have. */
+/* Sets the host name or IP address that the server's certificate must be valid for. */
 static int expect_server_name(struct sr_blocking *blocking, const struct sr_blocking_target *target,
                               struct sr_err *err)
 {
@@ -214,7 +213,7 @@ int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *
     struct sr_blocking *blocking = sr_zalloc(sizeof(*blocking));
     blocking->fd = -1;
     blocking->stop = stop;
-    blocking->is_broken = true; /* before the handshake is done there is nobody to say goodbye to */
+    blocking->is_broken = true; /* no TLS shutdown before the handshake completes */
     int status = connect_by_name(blocking, target->address, deadline_ms, err);
     if (status == SR_OK) {
         status = do_handshake(blocking, target, tls, deadline_ms, err);
@@ -235,7 +234,7 @@ struct sr_blocking *blocking_take(int fd, SSL *ssl, const atomic_bool *stop)
     struct sr_blocking *blocking = sr_zalloc(sizeof(*blocking));
     struct sockaddr_storage peer = {0};
     socklen_t size = sizeof(peer);
-    getpeername(fd, (struct sockaddr *)&peer, &size); /* "?" if it is gone already */
+    getpeername(fd, (struct sockaddr *)&peer, &size); /* "?" if already disconnected */
     sr_address_format((struct sockaddr *)&peer, blocking->address);
     blocking->fd = fd;
     blocking->ssl = ssl;
@@ -245,7 +244,7 @@ struct sr_blocking *blocking_take(int fd, SSL *ssl, const atomic_bool *stop)
     return blocking;
 }
 
-/* ---- Moving bytes ---- */
+/* ---- Reading and writing ---- */
 
 int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsigned timeout_ms,
                      struct sr_err *err)
@@ -273,7 +272,7 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
     uint64_t deadline_ms = deadline_after(timeout_ms);
     size_t sent = 0;
     while (sent < size) {
-        /* One record at a time: when OpenSSL has begun one, it must get the same bytes again. */
+        /* Write one record at a time: a retry must pass OpenSSL the same bytes. */
         size_t left = size - sent;
         size_t chunk = left < SSL3_RT_MAX_PLAIN_LENGTH ? left : SSL3_RT_MAX_PLAIN_LENGTH;
         size_t taken = 0;
@@ -305,8 +304,8 @@ const char *sr_blocking_address(const struct sr_blocking *blocking)
     return blocking->address;
 }
 
-/* End so that what we sent last arrives. Closing a socket with unread input would send a reset,
- * and the reset can overtake our data. So read on until the other side closes too. */
+/* Shuts down so that the last data sent arrives. Closing a socket with unread input sends a reset,
+ * which can overtake that data, so input is discarded until the peer closes too. */
 static void shut_down(struct sr_blocking *blocking)
 {
     ERR_clear_error();

@@ -22,10 +22,10 @@ struct sr_blocking {
     char address[SR_ADDRESS_TEXT_MAX];
 };
 
-/* SR_OK, or why the connection must end now. */
+/* Returns SR_OK, or the reason why the connection must be closed now. */
 int blocking_check(struct sr_blocking *blocking, struct sr_err *err);
-/* An SSL call returned @done, which is not success. SR_OK: the socket is ready, try again.
- * Otherwise @err says why the call failed. */
+/* Handles the unsuccessful result @done of an SSL call. SR_OK: the socket is ready, so retry.
+ * Otherwise @err has the cause. */
 int blocking_wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
                           struct sr_err *err);
 

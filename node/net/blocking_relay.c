@@ -10,7 +10,7 @@
 #include "base/secret.h"
 #include "node/net/blocking_internal.h"
 
-/* The bytes of one direction. */
+/* The buffer for one direction. */
 struct direction {
     uint8_t data[SSL3_RT_MAX_PLAIN_LENGTH];
     size_t sent;
@@ -23,13 +23,13 @@ struct relay {
     struct direction up;   /* to the TLS side */
     struct direction down; /* from it */
     bool has_ended;
-    /* Of one round: */
+    /* Reset in each round. */
     bool has_moved;
     short plain_events;
     short tls_events;
 };
 
-/* Handle the result of an SSL call. */
+/* Handles the result of an SSL call. */
 static int handle_tls_result(struct relay *relay, int done, struct sr_err *err)
 {
     int what = SSL_get_error(relay->blocking->ssl, done);
@@ -47,7 +47,7 @@ static int handle_tls_result(struct relay *relay, int done, struct sr_err *err)
     return SR_OK;
 }
 
-/* Handle the result of recv or send. Returns the number of bytes moved. */
+/* Handles the result of recv or send. Returns the number of bytes transferred. */
 static size_t handle_plain_result(struct relay *relay, ssize_t result, short event)
 {
     if (result > 0) {
@@ -99,7 +99,7 @@ static int move_down(struct relay *relay, struct sr_err *err)
 
 static void wait_for_sockets(const struct relay *relay)
 {
-    /* poll reports a hangup even without events, so leave out a socket that is not awaited. */
+    /* poll reports a hangup even without events, so omit a socket that is not awaited. */
     struct pollfd sockets[] = {
         {.fd = relay->plain_events != 0 ? relay->fd : -1, .events = relay->plain_events},
         {.fd = relay->tls_events != 0 ? relay->blocking->fd : -1, .events = relay->tls_events}};
@@ -120,6 +120,6 @@ int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err)
             wait_for_sockets(&relay);
         }
     }
-    sr_secret_wipe(&relay, sizeof(relay)); /* records and passwords have passed through */
+    sr_secret_wipe(&relay, sizeof(relay)); /* the buffers held records and passwords */
     return status;
 }

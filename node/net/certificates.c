@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gives the ports new bundles, when their files change or at a reload, and warns before they end.
+ * Installs new TLS bundles on the ports when their files change or on reload, and warns before they
+ * expire.
  */
 #include "node/net/certificates.h"
 
@@ -18,21 +19,21 @@
 #define POLL_INTERVAL_MS 5000
 #define DAY_S            86400
 #define WARNING_DAYS     30
-#define CRL_WARNING_DAYS 2 /* many CAs write lists for a week */
+#define CRL_WARNING_DAYS 2 /* many CAs issue CRLs that are valid for a week */
 
 struct port {
     struct sr_tls_port *tls;
     char last_error[SR_ERR_TEXT_MAX]; /* the last failure that was logged */
-    bool has_passed;          /* the bundle in use has no fault, so it is not checked again */
+    bool has_passed;          /* the bundle in use passed its checks, and is not rechecked */
     atomic_bool has_fault;    /* in the bundle in use */
     atomic_bool has_rejected; /* the files on disk */
 };
 
 struct sr_certificates {
     struct port ports[SR_PORT_COUNT];
-    pthread_mutex_t changing; /* held while ports get bundles; guards the next two */
-    int64_t warned_day;       /* the last day with warnings, counted from 1970 */
-    size_t warned_expired;    /* how many had ended then */
+    pthread_mutex_t changing; /* held while installing bundles; protects the next two */
+    int64_t warned_day;       /* day of the last warnings, counted from 1970 */
+    size_t warned_expired;    /* how many had expired then */
     struct sr_certificates_owner owner;
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -54,7 +55,7 @@ static int64_t days_until(int64_t expires_s)
     return left_s >= 0 ? left_s / DAY_S : -((-left_s + DAY_S - 1) / DAY_S);
 }
 
-/* Automatic renewal usually comes with a third of the lifetime left. */
+/* Automatic renewal usually happens with a third of the lifetime left. */
 static struct sr_certificate_expiry describe_expiry(const char *port, const char *kind,
                                                     struct sr_tls_validity validity,
                                                     int64_t warning_days)
@@ -102,11 +103,11 @@ bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
         return false;
     }
     if (expiry->days < 0) {
-        (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES, "the %s of the %s port has ended", which,
-                       expiry->port);
+        (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES, "the %s of the %s port has expired",
+                       which, expiry->port);
     } else {
         (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES,
-                       "the %s of the %s port ends in %" PRId64 " days", which, expiry->port,
+                       "the %s of the %s port expires in %" PRId64 " days", which, expiry->port,
                        expiry->days);
     }
     return true;
@@ -135,7 +136,7 @@ static void warn_daily(struct sr_certificates *certificates)
     }
 }
 
-/* ---- Changing ---- */
+/* ---- Reloading ---- */
 
 /* Only the admin port can fail. */
 static int install_bundle(struct sr_certificates *certificates, enum sr_port which,
@@ -155,7 +156,7 @@ static int install_bundle(struct sr_certificates *certificates, enum sr_port whi
     port->has_passed = false;
     if (changed) {
         certificates->warned_day = 0;
-        sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
+        sr_log(SR_LOG_INFO, "certificates", "reloaded TLS files", "port=%s days=%" PRId64,
                sr_port_name(which), days_until(sr_tls_bundle_expiry(bundle).own.not_after));
     }
     if (changed && certificates->owner.on_reloaded != NULL) {
@@ -188,8 +189,8 @@ int sr_certificates_replace(struct sr_certificates *certificates,
     return status;
 }
 
-/* Certificate and key are written one after the other, so at first they may not fit each other.
- * Then the port keeps what it has, and we try again next time. */
+/* The certificate and key are written separately, so they may not match at first. The port then
+ * keeps its current bundle until the next poll. */
 static void renew_if_changed(struct sr_certificates *certificates, enum sr_port which)
 {
     struct port *port = &certificates->ports[which];
@@ -203,7 +204,7 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
     port->has_rejected = !is_current;
     if (!is_current && strcmp(err.text, port->last_error) != 0) {
         (void)snprintf(port->last_error, sizeof(port->last_error), "%s", err.text);
-        sr_log(SR_LOG_WARN, "certificates", "new files cannot be used yet, going on with the old",
+        sr_log(SR_LOG_WARN, "certificates", "new TLS files rejected; keeping the previous ones",
                "port=%s reason=\"%s\"", sr_port_name(which), err.text);
     }
     sr_tls_bundle_free(fresh);
@@ -224,7 +225,7 @@ static void check_in_use(struct port *port, enum sr_port which)
     }
     port->has_passed = first == SR_TLS_FAULT_COUNT;
     if (!port->has_passed && !port->has_fault) {
-        sr_log(SR_LOG_ERROR, "certificates", "members or clients will reject the files in use",
+        sr_log(SR_LOG_ERROR, "certificates", "members or clients will reject the TLS files in use",
                "port=%s reason=\"%s\"", sr_port_name(which), faults.of[first].text);
     }
     port->has_fault = !port->has_passed;
@@ -273,7 +274,7 @@ static void *watch_certificates(void *arg)
     return NULL;
 }
 
-/* ---- Up and down ---- */
+/* ---- Start and stop ---- */
 
 const char *sr_port_name(enum sr_port port)
 {

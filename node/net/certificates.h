@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Watches the certificates of all ports. When their files change, the ports load them again. When
- * one needs renewal, the log warns once a day. A thread of its own looks at the files
- * every few seconds.
+ * Watches the certificates of all ports. A dedicated thread polls their files every few seconds,
+ * reloads those that have changed, and logs a daily warning when one needs renewal.
  */
 #ifndef SR_NODE_NET_CERTIFICATES_H
 #define SR_NODE_NET_CERTIFICATES_H
@@ -19,36 +18,35 @@ struct sr_certificates;
 enum sr_port { SR_PORT_CLIENT, SR_PORT_PEER, SR_PORT_ADMIN, SR_PORT_COUNT };
 #define SR_CERTIFICATE_EXPIRIES_MAX (3 * SR_PORT_COUNT)
 
-/* "client" */
+/* Returns "client", "peer", or "admin". */
 const char *sr_port_name(enum sr_port port);
 
-/* Takes over @bundles. NULL among them: that port has no TLS. */
+/* Takes ownership of @bundles. A NULL entry means that the port has no TLS. */
 struct sr_certificates *sr_certificates_new(struct sr_tls_bundle *bundles[SR_PORT_COUNT]);
 /* For sr_tls_files.port. NULL: @port has no TLS. */
 struct sr_tls_port *sr_certificates_port(const struct sr_certificates *certificates,
                                          enum sr_port port);
-/* Give the ports @bundles, which stay the caller's: all, or after an error none. NULL among them
- * leaves that port alone. Sets @ret_changed where the content differs. Any thread; blocks. */
+/* Installs all of @bundles or, on error, none. The caller keeps its references. A NULL entry leaves
+ * that port unchanged. Sets @ret_changed where the content differs. Any thread; blocks. */
 int sr_certificates_replace(struct sr_certificates *certificates,
                             struct sr_tls_bundle *bundles[SR_PORT_COUNT],
                             bool ret_changed[SR_PORT_COUNT], struct sr_err *err);
-/* Read the files that have changed, and take them unless they are worse than those in use. The
- * thread does this. */
+/* Reloads changed files, unless they are worse than those in use. Called by the thread. */
 void sr_certificates_poll(struct sr_certificates *certificates);
 
 struct sr_certificates_owner {
-    /* The admin port has another TLS library, and must be told. If this fails, it keeps what it
-     * has. */
+    /* Passes the new bundle to the admin port, which uses another TLS library. On failure, the port
+     * keeps its current bundle. */
     int (*renew_admin)(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err);
-    /* @port has other content now. NULL: nobody cares. */
+    /* Called after @port has loaded different content. May be NULL. */
     void (*on_reloaded)(void *arg, enum sr_port port, const struct sr_tls_bundle *bundle);
     void *arg;
 };
-/* Start and stop the thread that watches; each at most once. @owner is copied. */
+/* These start and stop the polling thread, each at most once. @owner is copied. */
 void sr_certificates_start(struct sr_certificates *certificates,
                            const struct sr_certificates_owner *owner);
 void sr_certificates_stop(struct sr_certificates *certificates);
-void sr_certificates_free(struct sr_certificates *certificates); /* NULL is fine */
+void sr_certificates_free(struct sr_certificates *certificates); /* accepts NULL */
 
 /* Whether a port has rejected its new files, or uses a certificate that fails a check. Any thread.
  */
@@ -57,18 +55,17 @@ bool sr_certificates_are_failing(const struct sr_certificates *certificates);
 struct sr_certificate_expiry {
     const char *port;
     const char *kind;  /* "own", "ca", "crl" */
-    int64_t days;      /* whole days that are left; negative: it has expired */
+    int64_t days;      /* full days left; negative: expired */
     int64_t expires_s; /* since 1970 UTC */
     int64_t lifetime_s;
-    bool needs_renewal; /* less than 30 days (a list: 2) and less than a quarter of its lifetime is
-                           left */
+    bool needs_renewal; /* under 30 days (CRL: 2) and under a quarter of its lifetime left */
 };
-/* When the certificates end: two entries for each port, and one for its revocation lists. Returns
- * how many. Any thread. */
+/* Gets the expiry times: two entries per port, and one for its revocation lists. Returns their
+ * number. Any thread. */
 size_t sr_certificates_expiries(const struct sr_certificates *certificates,
                                 struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX]);
-/* Writes "the certificate of the client port ends in 12 days". False when there is nothing to warn
- * about: it needs no renewal yet. */
+/* Formats a warning such as "the certificate of the client port expires in 12 days". Returns false
+ * if no renewal is needed yet. */
 #define SR_CERTIFICATE_WARNING_BYTES 96
 bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
                             char out[SR_CERTIFICATE_WARNING_BYTES]);

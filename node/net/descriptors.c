@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The limit is RLIMIT_NOFILE. SR_DESCRIPTORS_RESERVED of it, but at most half, are for the node
- * itself.
+ * Divides RLIMIT_NOFILE: SR_DESCRIPTORS_RESERVED descriptors, but at most half, are reserved for
+ * the node itself.
  */
 #include "node/net/descriptors.h"
 
@@ -18,7 +18,7 @@ void sr_descriptors_raise(size_t clients)
     sr_check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     if (limit.rlim_cur < wanted) { /* RLIM_INFINITY is the largest number */
         limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit); /* sr_descriptors_for counts what we got */
+        (void)setrlimit(RLIMIT_NOFILE, &limit); /* sr_descriptors_for checks the result */
     }
 }
 
@@ -32,8 +32,9 @@ size_t sr_descriptors_for(size_t clients)
     if (slots >= clients) {
         return clients;
     }
-    sr_log(SR_LOG_WARN, "node", "fewer clients than client.max_connections",
-           "connections_max=%zu hint=\"raise the hard limit of open files (LimitNOFILE)\"",
+    sr_log(SR_LOG_WARN, "node",
+           "the open file limit allows fewer connections than client.max_connections",
+           "max_connections=%zu hint=\"raise the hard limit of open files (LimitNOFILE)\"",
            (size_t)slots);
     return (size_t)slots;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Guests stand in a list, the oldest first. A small table counts them by host; a host's place in it
- * comes from a hash with a secret start, so that an attacker cannot aim at another host's place.
+ * Keeps pending handshakes in a list, oldest first, and counts them per host in a small table. A
+ * host's slot comes from a hash with a secret seed, so an attacker cannot target another host's
+ * slot.
  */
 #include "node/net/handshakes.h"
 
@@ -22,7 +23,7 @@ static void generate_seed(void)
     sr_check(getrandom(&seed, sizeof(seed), 0) == sizeof(seed));
 }
 
-/* FNV-1a, with a start that nobody knows. */
+/* FNV-1a with a secret seed. */
 static uint64_t hash_of(const uint8_t *bytes, size_t size)
 {
     uint64_t hash = seed;
@@ -55,14 +56,14 @@ uint16_t sr_host_slot_of(int fd)
     struct sockaddr_storage peer = {0};
     socklen_t size = sizeof(peer);
     if (getpeername(fd, (struct sockaddr *)&peer, &size) != 0) {
-        return 0; /* gone already */
+        return 0; /* already disconnected */
     }
     return sr_host_slot((struct sockaddr *)&peer);
 }
 
-/* ---- Places ---- */
+/* ---- Eviction ---- */
 
-/* Whether @handshake has to leave before @other, which is older. */
+/* Whether to evict @handshake before @other, which is older. */
 static bool evicts_before(const struct sr_handshakes *handshakes,
                           const struct sr_handshake *handshake, const struct sr_handshake *other)
 {
@@ -74,7 +75,7 @@ static bool evicts_before(const struct sr_handshakes *handshakes,
     return other->has_sent_data && !handshake->has_sent_data;
 }
 
-/* The newest quarter is left alone: a guest that came just now may be about to speak. */
+/* Skips the newest quarter, because a connection that just arrived may be about to send. */
 static struct sr_handshake *choose_victim(const struct sr_handshakes *handshakes)
 {
     struct sr_handshake *chosen = handshakes->oldest;
@@ -87,7 +88,7 @@ static struct sr_handshake *choose_victim(const struct sr_handshakes *handshakes
     return chosen;
 }
 
-/* The kernel knows it even when nobody has read the bytes yet. */
+/* Queries the kernel, which counts received bytes even if they have not been read yet. */
 static bool has_sent_data(const struct sr_handshake *handshake)
 {
     struct tcp_info info = {0};

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Guests are connections that have not shown yet who they are. Anybody can open them, so there are
- * few places for them. When all places are taken, a new guest gets the place of another one:
+ * Tracks connections that have not yet authenticated. Any host can open them, so their number is
+ * limited. At the limit, a new connection evicts another, chosen as follows:
  *
- *   1. one of the host that has the most guests
- *   2. among these, one that has not sent anything yet
- *   3. among these, the oldest
+ *   1. one from the host with the most pending handshakes
+ *   2. among those, one that has not sent anything yet
+ *   3. among those, the oldest
  *
- * The newest quarter is left alone. So an attacker cannot keep out a client that speaks at once,
- * neither with silent connections nor with many of them.
+ * The newest quarter is never evicted. An attacker therefore cannot lock out a client that sends
+ * promptly, whether with idle connections or with many.
  *
  * Everything runs on the thread that owns the connections.
  */
@@ -27,9 +27,9 @@ struct sr_handshake {
     struct sr_handshake *previous; /* older */
     struct sr_handshake *next;
     int fd;
-    uint16_t host; /* of sr_host_slot */
+    uint16_t host; /* from sr_host_slot */
     bool is_pending;
-    bool has_sent_data; /* it sent something; only looked up when somebody has to leave */
+    bool has_sent_data; /* updated only when choosing a connection to evict */
 };
 
 struct sr_handshakes {
@@ -37,21 +37,21 @@ struct sr_handshakes {
     struct sr_handshake *newest;
     size_t count;
     size_t slots;
-    uint16_t held[SR_HOST_SLOTS]; /* places, by sr_host_slot */
+    uint16_t held[SR_HOST_SLOTS]; /* pending handshakes, by sr_host_slot */
 };
 
-/* A number below SR_HOST_SLOTS for the host of @address. All ports of a host have the same, and so
- * has a whole IPv6 network of 64 bits, because one host can use all of it. Hosts can share a
- * number, but nobody outside can find out which ones do. */
+/* Hashes the host of @address to a number below SR_HOST_SLOTS. The port is ignored, and an IPv6 /64
+ * counts as one host, because one host can use all of it. Hosts can collide, but an attacker cannot
+ * predict which. */
 uint16_t sr_host_slot(const struct sockaddr *address);
-/* The same for the other side of the socket @fd. */
+/* The same for the peer of the socket @fd. */
 uint16_t sr_host_slot_of(int fd);
 
-/* Let @handshake in; its fd and host must be set. Returns the guest that had to leave for it, which
- * the caller must close, or NULL. */
+/* Adds @handshake, whose fd and host must be set. Returns the evicted handshake, which the caller
+ * must close, or NULL. */
 struct sr_handshake *sr_handshakes_add(struct sr_handshakes *handshakes,
                                        struct sr_handshake *handshake);
-/* @handshake has shown who it is, or is gone. Does nothing when it has left already. */
+/* Removes @handshake after it has authenticated or closed. Does nothing if already removed. */
 void sr_handshakes_remove(struct sr_handshakes *handshakes, struct sr_handshake *handshake);
 
 #endif

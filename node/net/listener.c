@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The loop polls the socket, and we accept a bounded number of connections in each turn. When
- * accepting fails for lack of descriptors, a timer takes the poll up again after a pause.
+ * Polls the listening socket, and accepts a bounded number of connections per loop iteration. If
+ * accept fails for lack of descriptors, polling pauses until a timer resumes it.
  */
 #include "node/net/listener.h"
 
@@ -15,9 +15,9 @@
 #include "node/net/address.h"
 
 #define BACKLOG 512
-/* A bound, so that a storm of new connections does not keep the loop from those it has. */
+/* Keeps a burst of new connections from starving the existing ones. */
 #define ACCEPTS_PER_ITERATION 64
-/* Out of descriptors: how long to wait for somebody to close one. */
+/* How long to pause when out of descriptors. */
 #define PAUSE_MS 200
 
 struct sr_listener {
@@ -44,14 +44,14 @@ static void pause_accepting(struct sr_listener *listener, int errno_value)
 {
     if (!listener->starved) {
         listener->starved = true;
-        sr_log(SR_LOG_ERROR, "net", "cannot accept connections", "reason=\"%s\"",
+        sr_log(SR_LOG_ERROR, "net", "failed to accept connections", "reason=\"%s\"",
                uv_strerror(-errno_value));
     }
     uv_poll_stop(&listener->poll);
     uv_timer_start(&listener->timer, on_pause_over, PAUSE_MS, 0);
 }
 
-/* Only this connection failed, before we could accept it. The next one may be fine. */
+/* Whether the error affects only the connection being accepted, so that the next may succeed. */
 static bool is_connection_error(int errno_value)
 {
     return errno_value == EINTR || errno_value == ECONNABORTED || errno_value == EPROTO ||
@@ -63,7 +63,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 {
     struct sr_listener *listener = poll->data;
     (void)events;
-    (void)status; /* accept4 says more */
+    (void)status; /* accept4 reports the error */
     for (int i = 0; i < ACCEPTS_PER_ITERATION && !uv_is_closing((uv_handle_t *)poll); i++) {
         int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
@@ -131,7 +131,7 @@ int sr_listener_open(const struct sr_listener_options *options, struct sr_listen
     if (failure != 0) {
         close(fd);
         sr_free(listener);
-        return sr_err_set(err, SR_NETWORK, "watch %.255s: %s", options->address,
+        return sr_err_set(err, SR_NETWORK, "poll %.255s: %s", options->address,
                           uv_strerror(failure));
     }
     sr_check(uv_timer_init(options->loop, &listener->timer) == 0);
@@ -164,7 +164,7 @@ void sr_listener_close(struct sr_listener *listener, void (*done)(void *arg), vo
     listener->done_arg = arg;
     uv_close((uv_handle_t *)&listener->poll, on_handle_closed);
     uv_close((uv_handle_t *)&listener->timer, on_handle_closed);
-    close(listener->fd); /* at once, so that the port is free when the caller asks for it again */
+    close(listener->fd); /* immediately, so that the caller can bind the port again */
 }
 
 uint16_t sr_listen_port(int fd)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each loop writes the time into a slot of its own. Nobody takes a lock.
+ * Records each loop's heartbeat time in its own slot, without locks.
  */
 #include "node/net/loop_heartbeat.h"
 
@@ -11,11 +11,11 @@
 
 #include "base/clock.h"
 
-#define SLOTS 32 /* more than a node has loops */
+#define SLOTS 32 /* more than the number of loops in a node */
 
 static struct slot {
     atomic_int thread;      /* 0: the slot is free */
-    _Atomic uint64_t at_ns; /* 0: no beat yet */
+    _Atomic uint64_t at_ns; /* 0: no heartbeat yet */
 } slots[SLOTS];
 static _Thread_local struct slot *own;
 
@@ -41,7 +41,7 @@ void sr_loop_heartbeat_stop(void)
     }
 }
 
-/* Loops read mapped pages, so a slow disk can hold them. A restart would not help. */
+/* Loops read mapped pages, so a slow disk can block them. A restart would not help with that. */
 static bool waits_for_disk(int thread)
 {
     char text[64];

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tells whether the event loops of this process still turn.
+ * Detects stalled event loops in this process.
  */
 #ifndef SR_NODE_NET_LOOP_HEARTBEAT_H
 #define SR_NODE_NET_LOOP_HEARTBEAT_H
@@ -8,11 +8,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The loop of the calling thread turns. It is watched from now on. Call it from a timer. */
+/* Records a heartbeat for the calling thread's loop, which is monitored from now on. Call from a
+ * timer. */
 void sr_loop_heartbeat(void);
-/* The loop of the calling thread has ended. A thread that has beaten must call this. */
+/* Stops monitoring the calling thread's loop. Required before a monitored thread exits. */
 void sr_loop_heartbeat_stop(void);
-/* Whether a loop has not turned for @limit_ns, and does not wait for a disk. Not on a loop. */
+/* Whether a loop has had no heartbeat for @limit_ns, and is not blocked on disk I/O. Do not call on
+ * a loop. */
 bool sr_loop_heartbeat_is_missing(uint64_t limit_ns);
 
 #endif

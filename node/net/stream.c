@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The life of a stream: how it begins, which timeouts it has, and how it ends. Its states are drawn
- * in stream_internal.h.
+ * Implements the lifecycle of a stream: opening, timeouts, and closing. stream_internal.h has the
+ * state diagram.
  */
 #include "node/net/stream.h"
 
@@ -19,7 +19,7 @@
 #include "node/net/tls_internal.h"
 #include "proto/limits.h"
 
-/* After about this time of silence the kernel asks whether the other host is still there. */
+/* Idle time after which the kernel sends TCP keepalive probes. */
 #define KEEPALIVE_S 30
 #define MS_NS       UINT64_C(1000000)
 
@@ -62,7 +62,7 @@ void stream_abort(struct sr_stream *stream, int status, const char *format, ...)
     char text[SR_ERR_TEXT_MAX];
     va_list args;
     va_start(args, format);
-    vsnprintf(text, sizeof(text), format, args); /* NOLINT: it is */
+    vsnprintf(text, sizeof(text), format, args); /* NOLINT: args is set */
     va_end(args);
     if (stream->state < STREAM_CLOSING) {
         sr_err_set(&stream->reason, status, "%s", text);
@@ -90,7 +90,7 @@ void stream_start_shutdown(struct sr_stream *stream, uint64_t timeout_ms)
 static void on_timer(uv_timer_t *timer)
 {
     struct sr_stream *stream = timer->data;
-    uint64_t now_ns = sr_clock_monotonic_ns() + MS_NS; /* libuv counts whole milliseconds */
+    uint64_t now_ns = sr_clock_monotonic_ns() + MS_NS; /* libuv rounds to milliseconds */
     if (now_ns < stream->timer_ns) {
         stream_start_timer(stream, (stream->timer_ns - now_ns) / MS_NS + 1);
         return;
@@ -100,7 +100,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     if (stream->state == STREAM_CONNECTING) {
-        stream_abort(stream, SR_TIMEOUT, "no connection to %s in time", stream->peer_address);
+        stream_abort(stream, SR_TIMEOUT, "timed out connecting to %s", stream->peer_address);
         return;
     }
     uint64_t now_ms = uv_now(timer->loop);
@@ -110,7 +110,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     if (stream->state == STREAM_HANDSHAKING) {
-        stream_abort(stream, SR_TIMEOUT, "no TLS handshake in time");
+        stream_abort(stream, SR_TIMEOUT, "TLS handshake timed out");
         return;
     }
     if (stream->is_resume_due) {
@@ -122,7 +122,7 @@ static void on_timer(uv_timer_t *timer)
 
 void stream_start_timer(struct sr_stream *stream, uint64_t timeout_ms)
 {
-    /* uv_timer_start counts from the loop's time, which is old after a long callback. */
+    /* uv_timer_start counts from the loop's time, which is stale after a long callback. */
     uv_update_time(stream->timer.loop);
     stream->timer_ns = sr_clock_monotonic_ns() + timeout_ms * MS_NS;
     sr_check(uv_timer_start(&stream->timer, on_timer, timeout_ms, 0) == 0);
@@ -168,14 +168,14 @@ struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_t
         close(fd);
         stream->is_silent = true;
         stream_close_handles(stream);
-        sr_err_set(err, SR_NETWORK, "take over a socket: %s", uv_strerror(failure));
+        sr_err_set(err, SR_NETWORK, "register a socket: %s", uv_strerror(failure));
         return NULL;
     }
     struct sockaddr_storage peer = {0};
     int size = sizeof(peer);
     uv_tcp_getpeername(&stream->tcp, (struct sockaddr *)&peer, &size);
     sr_address_format((struct sockaddr *)&peer, stream->peer_address);
-    /* Both fail only when the connection is gone already. Reading will find that out. */
+    /* These fail only if the connection is already gone, which the next read detects. */
     uv_tcp_nodelay(&stream->tcp, 1);
     uv_tcp_keepalive(&stream->tcp, 1, KEEPALIVE_S);
 
@@ -245,7 +245,7 @@ void sr_stream_pause(struct sr_stream *stream)
 {
     stream->is_paused = true;
     stream->is_resume_due = false;
-    /* A handshake goes on. When it is done, it stops reading. */
+    /* A handshake continues, and stops reading when it completes. */
     if (stream->state == STREAM_OPEN) {
         uv_read_stop((uv_stream_t *)&stream->tcp);
     }

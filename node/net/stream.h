@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A TLS 1.3 byte stream on a libuv loop. One read callback may bring several records. Writes are
- * gathered until sr_stream_flush, so that the many small messages of a loop turn become few records
- * and one system call.
+ * Provides a TLS 1.3 byte stream on a libuv loop. One read callback may deliver several records.
+ * Writes are buffered until sr_stream_flush, so that the small messages of one loop iteration
+ * become a few records and one system call.
  *
- *   accept/connect ─► handshaking ─► open ─► closing ─► (on_close, then the memory is gone)
+ *   accept/connect ─► handshaking ─► open ─► closing ─► (on_close, then freed)
  *
- * Everything runs on the loop's thread. Callbacks may call any function here, close included.
- * on_close comes exactly once, always from the loop, never from inside a call.
+ * Everything runs on the loop's thread. Callbacks may call any function here, including close.
+ * on_close is called exactly once, always from the loop and never from within a call.
  */
 #ifndef SR_NODE_NET_STREAM_H
 #define SR_NODE_NET_STREAM_H
@@ -25,25 +25,25 @@
 
 struct sr_stream;
 
-/* on_drain comes when no more than this waits. The kernel's own buffer keeps the line busy until
- * the owner has produced more. */
+/* Low-water mark for on_drain. The kernel's buffer keeps the connection busy until the owner has
+ * written more. */
 #define SR_STREAM_LOW_BYTES ((size_t)64 * 1024)
 
 struct sr_stream_events {
-    /* The handshake is done and the other side's certificate is verified. */
+    /* The handshake has completed, and the peer's certificate is verified. */
     void (*on_open)(void *arg, struct sr_stream *stream);
     void (*on_data)(void *arg, struct sr_stream *stream, const uint8_t *data, size_t size);
-    /* May be NULL. The socket did not take all of a flush, but by now only SR_STREAM_LOW_BYTES or
-     * less wait: it is time to produce more. */
+    /* Called when the pending data of a partially sent flush has dropped to SR_STREAM_LOW_BYTES, so
+     * that the owner can write more. May be NULL. */
     void (*on_drain)(void *arg, struct sr_stream *stream);
-    /* @reason->status: SR_OK for a clean end by either side, SR_NETWORK, SR_REJECTED (TLS: the
-     * text says which check failed), SR_TIMEOUT (handshake). The stream is freed on return. */
+    /* @reason->status: SR_OK for a clean close by either side, SR_NETWORK, SR_REJECTED (TLS; the
+     * text names the failed check), SR_TIMEOUT (handshake). The stream is freed on return. */
     void (*on_close)(void *arg, struct sr_stream *stream, const struct sr_err *reason);
 };
 
-/* Take over the connected socket @fd and do the TLS handshake as the server. A client that says
- * nothing gets only SR_FIRST_BYTE_TIMEOUT_MS, not the whole time for the handshake. NULL with @err
- * when libuv does not take the socket; @fd is closed then, too. */
+/* Takes ownership of the connected socket @fd, and performs the server's TLS handshake. A client
+ * that sends nothing times out earlier, after SR_FIRST_BYTE_TIMEOUT_MS. Returns NULL with @err, and
+ * closes @fd, if libuv rejects the socket. */
 struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_tls *tls,
                                    uint64_t handshake_timeout_ms,
                                    const struct sr_stream_events *events, void *arg,
@@ -51,68 +51,67 @@ struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_t
 
 struct sr_stream_target {
     const struct sockaddr *address;
-    const char *server_name; /* DNS name that the server's certificate must carry in its SAN */
+    const char *server_name; /* DNS name required in the SAN of the server's certificate */
 };
 
-/* Connect to @target (copied) and do the TLS handshake as the client. The CA must have issued the
- * server's certificate, and the certificate must carry the name. NULL with @err when the name is
- * not a DNS name or libuv has no stream for us. When connecting fails later, on_close says so. */
+/* Connects to @target (copied), and performs the client's TLS handshake. The server's certificate
+ * must be issued by the CA and valid for the name. Returns NULL with @err if the name is not a DNS
+ * name or libuv cannot create the stream. on_close reports later failures. */
 struct sr_stream *sr_stream_connect(uv_loop_t *loop, const struct sr_stream_target *target,
                                     struct sr_tls *tls, uint64_t handshake_timeout_ms,
                                     const struct sr_stream_events *events, void *arg,
                                     struct sr_err *err);
 
-/* Queue @size bytes (copied). Nothing is sent before sr_stream_flush. Dropped while closing. */
+/* Queues a copy of @size bytes, to be sent by sr_stream_flush. They are dropped while closing. */
 void sr_stream_write(struct sr_stream *stream, const void *data, size_t size);
-/* The queue itself: appending to it saves the copy of sr_stream_write. NULL while closing. Valid
- * until the next call on this stream. */
+/* Returns the write queue; appending to it avoids the copy of sr_stream_write. NULL while closing.
+ * Valid until the next call on this stream. */
 struct sr_buf *sr_stream_write_buffer(struct sr_stream *stream);
-/* Seal and send what is queued. Safe to call when there is nothing. */
+/* Encrypts and sends what is queued, if anything. */
 void sr_stream_flush(struct sr_stream *stream);
-/* How many bytes wait: queued here, or not taken by the socket yet. */
+/* Returns the number of bytes that are queued or not yet accepted by the socket. */
 size_t sr_stream_pending(const struct sr_stream *stream);
-/* How many bytes the socket took so far, TLS included. It grows on a slow line, but not on a dead
- * one. */
+/* Returns the number of bytes that the socket has accepted, including TLS overhead. It grows on a
+ * slow connection, but not on a dead one. */
 uint64_t sr_stream_sent(const struct sr_stream *stream);
-/* Stop and resume reading the socket (back-pressure). */
+/* These stop and resume reading the socket, for backpressure. */
 void sr_stream_pause(struct sr_stream *stream);
 void sr_stream_resume(struct sr_stream *stream);
 
-/* Send what is queued, then close_notify, then close. With @abort, close at once. A second call
- * does no harm. */
+/* Sends what is queued and close_notify, and then closes. With @abort, closes immediately. May be
+ * called again. */
 void sr_stream_close(struct sr_stream *stream, bool abort);
 
 struct sr_blocking;
-/* Take the connection off the loop, so that a thread may use it (see node/net/blocking.h, also for
- * @stop). Call it from within on_data; on_close follows for the stream. NULL, and nothing changes,
- * when the stream is not open, still has something to send, or has received more than on_data got.
- */
+/* Detaches the connection from the loop for use by a thread (see node/net/blocking.h, also for
+ * @stop). Call from on_data; on_close follows for the stream. Returns NULL, changing nothing, if
+ * the stream is not open, has unsent data, or has received more than on_data was given. */
 struct sr_blocking *sr_stream_detach(struct sr_stream *stream, const atomic_bool *stop);
 
-/* The identity in the other side's certificate, once the stream is open: its common name, which can
- * have any characters, or else its SPIFFE ID (decision 0076). At most SR_ACTOR_BYTES_MAX
- * bytes. "" if it has none, or an ambiguous one. */
+/* Returns the identity in the peer's certificate, once the stream is open: its common name, which
+ * can contain any characters, or else its SPIFFE ID (decision 0076). At most SR_ACTOR_BYTES_MAX
+ * bytes. "" if it is missing or ambiguous. */
 const char *sr_stream_peer_name(const struct sr_stream *stream);
-/* Whether the other side of an open stream presented no certificate. Then its name and serial
- * number are empty. */
+/* Whether the peer of an open stream presented no certificate. Its name and serial number are then
+ * empty. */
 bool sr_stream_is_anonymous(const struct sr_stream *stream);
-/* Whether both sides have agreed on @protocol, by ALPN (RFC 7301). */
+/* Whether @protocol was negotiated by ALPN (RFC 7301). */
 bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol);
-/* Whether the SAN of that certificate has the DNS name @name. Wildcards do not count; upper and
- * lower case are the same. */
+/* Whether the SAN of the peer's certificate has the DNS name @name, ignoring case. Wildcards do not
+ * match. */
 bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name);
-/* SHA-256 of the public key in that certificate. False: there is none. */
+/* Gets the SHA-256 of the public key in that certificate. False: there is none. */
 bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
-/* The serial number of its certificate, big-endian. It lives as long as the stream. */
+/* Returns that certificate's serial number, big-endian. Valid for the life of the stream. */
 struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
-/* Address of the other side for logs, "127.0.0.1:4711". */
+/* Returns the peer's address for logs, such as "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
 
-/* From now on call @events, with the same argument. Also from within a callback. */
+/* Replaces the callbacks with @events, keeping their argument. May be called from a callback. */
 void sr_stream_redirect(struct sr_stream *stream, const struct sr_stream_events *events);
 
-/* What the CAs and revocation lists that the port has now say of the other side. It is cheap: ask
- * at each tick. A stream whose certificate is revoked ends here, or before it reads again. */
+/* Revalidates the peer against the port's current CAs and revocation lists. Cheap enough to call on
+ * every tick. A stream with a revoked certificate is closed here, or before its next read. */
 enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream);
 
 #endif

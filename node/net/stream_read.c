@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * From the socket to the owner:
+ * Reads from the socket, and delivers the plaintext to the owner:
  *
  *   socket ─libuv─► shared_cipher ─OpenSSL─► shared_plain ─► on_data
  *
- * All streams of a thread share the two buffers. Between two reads a stream holds only a partial
+ * All streams of a thread share the two buffers. Between reads, a stream holds only a partial
  * record, inside OpenSSL.
  */
 #include <openssl/err.h>
@@ -14,13 +14,13 @@
 
 #define SHARED_BYTES ((size_t)64 * 1024)
 
-/* One of each for a thread is enough: they are in use only during a read callback. */
+/* One pair per thread suffices, because they are used only during a read callback. */
 static _Thread_local uint8_t shared_cipher[SHARED_BYTES];
 static _Thread_local uint8_t shared_plain[SHARED_BYTES];
 
 void stream_reject(struct sr_stream *stream, const struct sr_err *reason)
 {
-    sr_check(reason->status != SR_OK); /* otherwise the owner would take it for a clean end */
+    sr_check(reason->status != SR_OK); /* SR_OK would look like a clean close */
     if (stream->state >= STREAM_CLOSING) {
         return;
     }
@@ -29,7 +29,7 @@ void stream_reject(struct sr_stream *stream, const struct sr_err *reason)
     stream_start_shutdown(stream, STREAM_REJECT_TIMEOUT_MS);
 }
 
-/* True when the stream is open now and may read data. */
+/* Advances the handshake. Returns true if the stream is now open and may read data. */
 static bool handshake_step(struct sr_stream *stream)
 {
     struct sr_err err = {0};
@@ -38,7 +38,7 @@ static bool handshake_step(struct sr_stream *stream)
     if (done != 1) {
         int status = stream_tls_failure(stream, SSL_get_error(stream->ssl, done), &err);
         if (status == SR_OK) {
-            stream_send(stream); /* our part of the handshake */
+            stream_send(stream); /* this side's handshake messages */
         } else {
             stream_reject(stream, &err);
         }
@@ -61,7 +61,7 @@ static bool handshake_step(struct sr_stream *stream)
     return true;
 }
 
-/* The other side has closed its half. Send what is queued, and close too. */
+/* Sends what is queued and closes, after the peer has closed its side. */
 static void close_cleanly(struct sr_stream *stream)
 {
     stream->is_peer_done = true;
@@ -69,8 +69,8 @@ static void close_cleanly(struct sr_stream *stream)
     stream_start_shutdown(stream, STREAM_CLOSE_TIMEOUT_MS);
 }
 
-/* Open as many records as fit into shared_plain and hand them over in one call. False when the
- * input is used up or the stream is ending. */
+/* Decrypts as many records as fit in shared_plain, and delivers them in one call. Returns false
+ * when the input is consumed or the stream is closing. */
 static bool read_step(struct sr_stream *stream)
 {
     size_t filled = 0;
@@ -117,7 +117,7 @@ void stream_process(struct sr_stream *stream)
     (void)sr_stream_tls_status(stream);
     while (stream->state == STREAM_OPEN && !stream->is_paused && read_step(stream)) {
     }
-    /* OpenSSL answers some messages by itself, such as key updates. */
+    /* OpenSSL responds to some messages itself, such as key updates. */
     if (stream->state == STREAM_OPEN && stream->cipher.size > 0) {
         stream_send(stream);
     }
@@ -140,11 +140,11 @@ static void end_of_input(struct sr_stream *stream, int failure)
         return;
     }
     if (stream->is_broken) {
-        stream_close_handles(stream); /* the reason is the write's */
+        stream_close_handles(stream); /* keep the write error as the reason */
         return;
     }
     bool is_open = stream->state == STREAM_OPEN;
-    const char *what = failure == UV_EOF ? "the other side hung up" : uv_strerror(failure);
+    const char *what = failure == UV_EOF ? "the peer disconnected" : uv_strerror(failure);
     stream_abort(stream, SR_NETWORK, "%s %s", what,
                  is_open ? "without a TLS close" : "during the TLS handshake");
 }

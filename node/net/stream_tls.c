@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The SSL object of a stream: how it gets its bytes, what its errors mean, and who the other side
- * is. OpenSSL never sees the socket. Its BIO reads from stream->source and writes to
- * stream->cipher.
+ * Manages a stream's SSL object: its I/O, its errors, and the peer's identity. OpenSSL never
+ * accesses the socket; its BIO reads from stream->source and writes to stream->cipher.
  */
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -68,7 +67,7 @@ SSL *stream_ssl_new(struct sr_stream *stream)
     ERR_clear_error();
     SSL *ssl = sr_tls_session(stream->tls);
     BIO *bio = BIO_new(bio_method);
-    sr_check(ssl != NULL && bio != NULL); /* only memory can fail here */
+    sr_check(ssl != NULL && bio != NULL); /* can fail only for lack of memory */
     BIO_set_data(bio, stream);
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl, bio, bio);
@@ -90,7 +89,7 @@ int stream_tls_failure(struct sr_stream *stream, int ssl_error, struct sr_err *e
     return sr_tls_describe_error(stream->ssl, stream->server_name, err);
 }
 
-/* Copies a name of up to @size_max bytes. One with a 0 in it could be read in two ways. */
+/* Copies a name of up to @size_max bytes, unless an embedded NUL makes it ambiguous. */
 static void copy_name(const unsigned char *text, int length, size_t size_max, char *out)
 {
     if (length > 0 && (size_t)length <= size_max && memchr(text, 0, (size_t)length) == NULL) {
@@ -126,7 +125,7 @@ static void read_spiffe_id(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX 
     }
 }
 
-/* The common name, or without one the SPIFFE ID (decision 0076). "" if it is ambiguous. */
+/* Reads the common name or, without one, the SPIFFE ID (decision 0076). "" if it is ambiguous. */
 static void read_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
 {
     out[0] = '\0';
@@ -194,7 +193,7 @@ enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream)
 {
     if (stream->state == STREAM_OPEN &&
         sr_tls_revalidate(stream->ssl, &stream->validation) == SR_TLS_REVOKED) {
-        stream_abort(stream, SR_REJECTED, "TLS: the certificate of the other side was revoked");
+        stream_abort(stream, SR_REJECTED, "TLS: the peer's certificate was revoked");
     }
     return stream->validation.status;
 }

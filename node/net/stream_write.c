@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * From the owner to the socket:
+ * Encrypts the owner's data, and writes it to the socket:
  *
  *   sr_stream_write ─► plain ─flush─► cipher ─► socket
- *                                        └────► flying ─uv_write─► socket
+ *                                        └────► in_flight ─uv_write─► socket
  *
- * A flush seals all of plain at once and offers it to the socket in one call. What the socket does
- * not take goes to flying. While flying is on its way, flushes only gather: so they become few
- * records, too.
+ * A flush encrypts all of plain and offers it to the socket in one call. What the socket does not
+ * accept moves to in_flight. While that is being sent, further flushes are deferred, so they also
+ * combine into few records.
  */
 #include <limits.h>
 #include <openssl/err.h>
@@ -27,7 +27,7 @@ static void empty_buf(struct sr_buf *buf)
     }
 }
 
-/* Writing failed. Listen for the reason for a moment, if we are reading. */
+/* Handles a failed write. If the stream is reading, waits briefly for the cause. */
 static void writing_failed(struct sr_stream *stream, int failure)
 {
     if (stream->state == STREAM_CLOSING || stream->is_paused) {
@@ -41,11 +41,11 @@ static void writing_failed(struct sr_stream *stream, int failure)
     stream_start_timer(stream, STREAM_BROKEN_TIMEOUT_MS);
 }
 
-/* Seal all of plain. False when the stream can write no more; if it was open, it is ending now. */
+/* Encrypts all of plain. Returns false if the stream can no longer write; it is then closing. */
 static bool encrypt_plain(struct sr_stream *stream)
 {
     if (stream->is_tls_failed) {
-        sr_buf_clear(&stream->plain); /* whoever saw TLS fail is about to end the stream */
+        sr_buf_clear(&stream->plain); /* the code that saw TLS fail will close the stream */
         return false;
     }
     if (stream->plain.size == 0) {
@@ -64,9 +64,9 @@ static bool encrypt_plain(struct sr_stream *stream)
     struct sr_err err = {0};
     int status = stream_tls_failure(stream, SSL_get_error(stream->ssl, done), &err);
     if (status == SR_OK) {
-        /* The BIO takes everything and renegotiation is off, so waiting would not help. */
+        /* The BIO accepts everything and renegotiation is off, so waiting would not help. */
         stream->is_tls_failed = true;
-        sr_err_set(&err, SR_NETWORK, "TLS: cannot write now");
+        sr_err_set(&err, SR_NETWORK, "TLS: write would block");
     }
     stream_reject(stream, &err);
     return false;
@@ -104,12 +104,12 @@ static void on_written(uv_write_t *request, int status)
         stream->is_flush_due = false;
         sr_stream_flush(stream);
     } else {
-        stream_send(stream); /* what OpenSSL wrote by itself meanwhile */
+        stream_send(stream); /* records that OpenSSL generated in the meantime */
     }
     stream_notify_drained(stream);
 }
 
-/* The socket took only @sent bytes of cipher: let libuv send the rest. */
+/* Has libuv send the rest of cipher, after the socket accepted only @sent bytes. */
 static void send_later(struct sr_stream *stream, size_t sent)
 {
     sr_check(!stream->is_writing && stream->in_flight.size == 0);
@@ -133,7 +133,7 @@ void stream_send(struct sr_stream *stream)
         stream->state == STREAM_CLOSED) {
         return;
     }
-    sr_check(stream->cipher.size <= INT_MAX); /* owners bound what waits */
+    sr_check(stream->cipher.size <= INT_MAX); /* owners limit pending data */
     uv_buf_t all = uv_buf_init((char *)stream->cipher.data, (unsigned)stream->cipher.size);
     int sent = uv_try_write((uv_stream_t *)&stream->tcp, &all, 1);
     if (sent < 0 && sent != UV_EAGAIN) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The rules of all connections. Both sides present a certificate, except as tls.h says. Each SSL
- * object comes from the bundle that its port has at that moment, and knows its struct sr_tls.
+ * Sets the TLS policy of all connections. Both sides present a certificate, except as described in
+ * tls.h. Each SSL object is created from its port's current bundle, and points to its struct
+ * sr_tls.
  */
 #include "node/net/tls.h"
 
@@ -14,22 +15,21 @@
 #include "base/check.h"
 #include "node/net/tls_internal.h"
 
-/* How many intermediate certificates may stand between the other side's own one and the CA. */
+/* Maximum number of intermediate certificates between the peer's leaf and the CA. */
 #define VERIFY_DEPTH_MAX 3
-/* Every machine that we run on has hardware for AES. 128 bits come first: they are faster. */
+/* All supported machines have hardware AES. AES-128 is preferred because it is faster. */
 #define CIPHER_SUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384"
-/* Resuming a session does not check the dates of the certificate again, so sessions must be short.
- */
+/* Resumption does not recheck the certificate's dates, so sessions must be short-lived. */
 #define SESSION_LIFETIME_S 600
 
-/* Whether "http/1.1" is among them, which needs no ALPN. */
+/* Whether the protocols include "http/1.1", which needs no ALPN. */
 static bool has_http1(const struct sr_tls *tls)
 {
     static const unsigned char name[] = "\x08http/1.1";
     return memmem(tls->alpn, tls->alpn_size, name, sizeof(name) - 1) != NULL;
 }
 
-/* OpenSSL calls select_alpn only when the client offers something, so look earlier. */
+/* Rejects a client without ALPN, for which OpenSSL would not call select_alpn. */
 static int require_alpn(SSL *ssl, int *alert, void *arg)
 {
     const unsigned char *extension = NULL;
@@ -45,7 +45,7 @@ static int require_alpn(SSL *ssl, int *alert, void *arg)
     return SSL_CLIENT_HELLO_ERROR;
 }
 
-/* The first of ours that the client offers. */
+/* Selects the first of the server's protocols that the client offers. */
 static int select_alpn(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
                        const unsigned char *offered, unsigned offered_size, void *arg)
 {
@@ -63,7 +63,7 @@ static int select_alpn(SSL *ssl, const unsigned char **ret, unsigned char *ret_s
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* Put @names, which have commas between them, into the form of the wire. */
+/* Converts the comma-separated @names to the wire format. */
 static void set_alpn(struct sr_tls *tls, const char *names)
 {
     while (names != NULL && *names != '\0') {
@@ -85,7 +85,7 @@ static int verify_peer(X509_STORE_CTX *check, void *arg)
     SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
     const struct sr_tls *tls = SSL_get_app_data(ssl);
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
-    if (sk_X509_num(chain) > 2) { /* a ticket forgets the intermediates, which may be revoked */
+    if (sk_X509_num(chain) > 2) { /* a ticket omits the intermediates, which may be revoked */
         sr_check(SSL_set_num_tickets(ssl, 0) == 1);
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);

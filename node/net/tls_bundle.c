@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Loads bundles and hands them out. A file has changed when its device, inode, size or time of
- * change has. That is cheap to ask, and it also notices a file that was replaced by an older one.
+ * Loads and reference-counts bundles. A file counts as changed if its device, inode, size, or ctime
+ * differs, which is cheap to check and also detects replacement by an older file.
  */
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -101,7 +101,7 @@ void sr_tls_bundle_free(struct sr_tls_bundle *bundle)
     sk_X509_CRL_pop_free(bundle->crls, X509_CRL_free);
     sk_X509_pop_free(bundle->cas, X509_free);
     sk_X509_free(bundle->chain);
-    SSL_CTX_free(bundle->ctx); /* its connections have references of their own */
+    SSL_CTX_free(bundle->ctx); /* its connections hold their own references */
     for (size_t i = 0; i < TLS_FILE_COUNT; i++) {
         sr_free(bundle->paths[i]);
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A bundle is what the TLS files of a port held at one moment: certificate, key, CAs and revocation
- * lists. It never changes. A port has one bundle at a time. Any thread may use both.
+ * Defines TLS bundles. A bundle is an immutable copy of a port's TLS files at one moment:
+ * certificate, key, CAs, and revocation lists. A port has one bundle at a time. Any thread may use
+ * both.
  */
 #ifndef SR_NODE_NET_TLS_BUNDLE_H
 #define SR_NODE_NET_TLS_BUNDLE_H
@@ -15,16 +16,16 @@
 
 struct sr_tls_bundle;
 
-/* Read @files, which blocks. Errors as of sr_tls_server_new. */
+/* Reads @files. Blocks. Errors as for sr_tls_server_new. */
 int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **ret,
                        struct sr_err *err);
-/* Drop a reference. NULL is fine. */
+/* Drops a reference. Accepts NULL. */
 void sr_tls_bundle_free(struct sr_tls_bundle *bundle);
-/* Where it was read from. Lives as long as @bundle. */
+/* Returns the files that it was read from. Valid for the life of @bundle. */
 const struct sr_tls_files *sr_tls_bundle_files(const struct sr_tls_bundle *bundle);
-/* Whether one of these files has changed since. Blocks. */
+/* Whether one of those files has changed since. Blocks. */
 bool sr_tls_bundle_is_stale(const struct sr_tls_bundle *bundle);
-/* Whether both have the same certificates, lists and rules, wherever they were read from. */
+/* Whether both have the same certificates, lists, and settings, regardless of their paths. */
 bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bundle *b);
 
 /* Reasons why members or clients would reject a port. */
@@ -35,7 +36,7 @@ enum sr_tls_fault {
     SR_TLS_FAULT_NAME,        /* it lacks the member's name, or the host of a client URL */
     SR_TLS_FAULT_UNTRUSTED,   /* peer port only: the port's own CAs reject it */
     SR_TLS_FAULT_CRL_EXPIRED, /* an expired revocation list rejects all connections */
-    SR_TLS_FAULT_REVOKED,     /* the port's own lists name it */
+    SR_TLS_FAULT_REVOKED,     /* the port's own lists revoke it */
     SR_TLS_FAULT_COUNT,
 };
 struct sr_tls_faults {
@@ -44,15 +45,15 @@ struct sr_tls_faults {
 /* Runs the checks that members and clients will run on the certificate of @bundle (decision 0075).
  * Takes milliseconds. */
 void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faults *ret);
-/* SR_REJECTED: @fresh has an older list or a fault that @old does not have, or members that still
- * use files like @old could not connect to it. @is_requested: an operator has asked for the switch,
- * on all nodes. */
+/* Checks that a port can switch bundles. SR_REJECTED: @fresh has an older list or a fault that @old
+ * does not have, or members that still use files like @old could not connect to it. @is_requested:
+ * an operator requested the switch on all nodes. */
 int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                                bool is_requested, struct sr_err *err);
-/* SR_REJECTED: @fresh has lists, but for a CA that stays it has none, or an older one than @old. */
+/* SR_REJECTED: @fresh has lists, but for a retained CA it has none, or an older one than @old. */
 int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                              struct sr_err *err);
-/* Whether its lists name its own certificate. */
+/* Whether its lists revoke its own certificate. */
 bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle);
 /* Whether the CAs and lists accept a client that presents the @count DER certificates of @chain. */
 bool sr_tls_bundle_accepts(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
@@ -66,24 +67,24 @@ struct sr_tls_validity {
 struct sr_tls_expiry {
     struct sr_tls_validity own; /* of the certificate in our chain that expires first */
     struct sr_tls_validity ca;  /* of the CA that issued it, or else of the one that expires last */
-    struct sr_tls_validity crl; /* of the revocation list that expires first; end INT64_MAX: none */
+    struct sr_tls_validity crl; /* of the list that expires first; not_after INT64_MAX: none */
 };
 struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle);
-/* Fill @ret, but for name and address. @arena has no limit, and owns what @ret points to. */
+/* Fills @ret, except its name and address. @arena must be unlimited, and owns the result. */
 void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena *arena,
                             Strongroom__V1__TlsPort *ret);
 
 enum sr_tls_component { SR_TLS_CHAIN, SR_TLS_KEY, SR_TLS_CAS };
-/* @component as PEM, for another TLS library. Give it to sr_secret_free, with its length + 1. */
+/* Returns @component as PEM, for another TLS library. Free it with sr_secret_free, length + 1. */
 char *sr_tls_bundle_pem(const struct sr_tls_bundle *bundle, enum sr_tls_component component);
 
-/* These two take over the reference to @bundle. New connections use it at once. */
+/* These take over the reference to @bundle. New connections use it immediately. */
 struct sr_tls_port *sr_tls_port_new(struct sr_tls_bundle *bundle);
 void sr_tls_port_set(struct sr_tls_port *port, struct sr_tls_bundle *bundle);
-/* A new reference to the bundle in use. */
+/* Returns a new reference to the current bundle. */
 struct sr_tls_bundle *sr_tls_port_get(struct sr_tls_port *port);
-/* Another reference to @bundle. */
+/* Returns a new reference to @bundle. */
 struct sr_tls_bundle *sr_tls_bundle_reference(struct sr_tls_bundle *bundle);
-void sr_tls_port_free(struct sr_tls_port *port); /* NULL is fine */
+void sr_tls_port_free(struct sr_tls_port *port); /* accepts NULL */
 
 #endif

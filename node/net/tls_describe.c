@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A bundle as text: for people who ask what is in use, and as PEM for the admin port.
+ * Describes a bundle for operators, and exports it as PEM for the admin port.
  */
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -22,7 +22,7 @@ static void *allocate(struct writer *writer, int count, size_t size)
     return memset(memory, 0, (size_t)count * size + 1);
 }
 
-/* What was printed since the last call. */
+/* Returns the text printed since the last call. */
 static char *take_text(struct writer *writer)
 {
     int size = BIO_pending(writer->text);

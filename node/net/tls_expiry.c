@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * When the parts of a bundle end. The CA that counts is the one that issued our chain.
+ * Computes when the certificates and revocation lists of a bundle expire. The relevant CA is the
+ * one that issued the bundle's chain.
  */
 #include <openssl/x509v3.h>
 #include <time.h>
@@ -29,7 +30,7 @@ static struct sr_tls_validity earliest_validity(const STACK_OF(X509) * chain)
     return first;
 }
 
-/* While a new CA replaces an old one, the file has both. The one that issued @chain counts. */
+/* During a CA rotation the file has both CAs; use the one that issued @chain. */
 static struct sr_tls_validity issuer_validity(STACK_OF(X509) * cas, STACK_OF(X509) * chain)
 {
     struct sr_tls_validity last = {0};

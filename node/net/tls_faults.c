@@ -30,7 +30,8 @@ static void check_dates(const struct sr_tls_bundle *bundle, struct sr_err *fault
         const X509 *certificate = sk_X509_value(bundle->chain, i);
         if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0 ||
             X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0) {
-            sr_err_set(fault, SR_REJECTED, "%s is not valid now: renew it, or set the clock",
+            sr_err_set(fault, SR_REJECTED,
+                       "%s is expired or not yet valid: renew it, or correct the clock",
                        i == 0 ? "the certificate" : "a CA in the certificate file");
             return;
         }
@@ -95,7 +96,7 @@ static void check_key(const struct sr_tls_bundle *bundle, struct sr_err *fault)
     SSL_CTX_free(plain);
 }
 
-/* With the rules of client/lib/net/transport.c, which are those of Go. */
+/* Matches @host by the rules of client/lib/net/transport.c, which are those of Go. */
 static bool has_host(X509 *certificate, const char *host)
 {
     unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
@@ -107,7 +108,7 @@ static void check_names(const struct sr_tls_bundle *bundle, struct sr_err *fault
 {
     const struct sr_tls_files *files = &bundle->files;
     if (is_peer_port(bundle) && !sr_tls_has_dns_name(leaf_of(bundle), files->member)) {
-        sr_err_set(fault, SR_REJECTED, "the certificate does not name this node");
+        sr_err_set(fault, SR_REJECTED, "the certificate is not valid for this node's name");
     }
     for (size_t i = 0; i < files->client_url_count; i++) {
         char host[SR_HOST_BYTES_MAX + 1];
@@ -118,7 +119,7 @@ static void check_names(const struct sr_tls_bundle *bundle, struct sr_err *fault
         host[strcspn(host, "%")] = '\0'; /* the zone of an IPv6 address */
         if (!has_host(leaf_of(bundle), host)) {
             sr_err_set(fault, SR_REJECTED,
-                       "the certificate does not name %s, a host in client_urls", host);
+                       "the certificate is not valid for %s, a host in client_urls", host);
         }
     }
 }
@@ -143,12 +144,13 @@ void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faul
     int result = is_peer_port(bundle) ? verify(bundle, bundle) : X509_V_OK;
     if (result != X509_V_OK) {
         sr_err_set(&ret->of[SR_TLS_FAULT_UNTRUSTED], SR_REJECTED,
-                   "the CA refuses the certificate: %s", X509_verify_cert_error_string(result));
+                   "the certificate fails verification against the CA: %s",
+                   X509_verify_cert_error_string(result));
     }
     if (!bundle->files.crl_warns &&
         sr_tls_bundle_expiry(bundle).crl.not_after <= (int64_t)(sr_clock_wall_ms() / 1000)) {
         sr_err_set(&ret->of[SR_TLS_FAULT_CRL_EXPIRED], SR_REJECTED,
-                   "a revocation list has expired: write a new one, or set crl_expired to warn");
+                   "a revocation list has expired: issue a new one, or set crl_expired to warn");
     }
     if (sr_tls_bundle_is_revoked(bundle)) {
         sr_err_set(&ret->of[SR_TLS_FAULT_REVOKED], SR_REJECTED, "the certificate is revoked");
@@ -163,7 +165,7 @@ static int check_new_faults(const struct sr_tls_bundle *old, const struct sr_tls
     struct sr_tls_faults after;
     sr_tls_bundle_faults(old, &before);
     sr_tls_bundle_faults(fresh, &after);
-    if (X509_cmp(leaf_of(old), leaf_of(fresh)) == 0) { /* a list takes effect even against us */
+    if (X509_cmp(leaf_of(old), leaf_of(fresh)) == 0) { /* a list may revoke the leaf in use */
         after.of[SR_TLS_FAULT_REVOKED].status = SR_OK;
     }
     for (size_t i = 0; i < SR_TLS_FAULT_COUNT; i++) {
@@ -174,9 +176,9 @@ static int check_new_faults(const struct sr_tls_bundle *old, const struct sr_tls
     return SR_OK;
 }
 
-/* The files in use stand for what other members and clients have: they present certificates like
- * the old one, and trust the old CAs. A reload reaches all members together, and may give clients a
- * different CA on purpose. */
+/* The files in use represent those of other members and clients: they present certificates like the
+ * old one, and trust the old CAs. A reload reaches all members together, and may change the
+ * clients' CA on purpose. */
 static int check_overlap(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                          bool is_requested, struct sr_err *err)
 {
@@ -185,18 +187,18 @@ static int check_overlap(const struct sr_tls_bundle *old, const struct sr_tls_bu
     }
     int result = verify(fresh, fresh);
     if (result != X509_V_OK) {
-        return sr_err_set(err, SR_REJECTED, "the CA refuses the certificate: %s",
+        return sr_err_set(err, SR_REJECTED, "the certificate fails verification against the CA: %s",
                           X509_verify_cert_error_string(result));
     }
     if (verify(fresh, old) != X509_V_OK) {
         return sr_err_set(err, SR_REJECTED,
-                          "the certificate and the CA change together, which would cut this node "
-                          "off: first trust both CAs everywhere (docs/operations/change-ca.md)");
+                          "the certificate and the CA change together, which would isolate this "
+                          "node: first trust both CAs everywhere (docs/operations/change-ca.md)");
     }
     if (!is_requested && verify(old, fresh) != X509_V_OK) {
         return sr_err_set(err, SR_REJECTED,
                           "its CA is new, and other members may not trust it yet: run `strongroom "
-                          "reload` once all members and clients have that CA");
+                          "cluster reload` once all members and clients have that CA");
     }
     return SR_OK;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads certificate, key and CA into an OpenSSL context. The private key is read into locked
- * memory, and only its owner may read its file.
+ * Loads the certificate, key, and CA into an OpenSSL context. The private key is read into locked
+ * memory, and its file must be readable only by its owner.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -28,7 +28,7 @@ const char *sr_tls_pop_error(void)
     return reason == NULL ? "unknown failure" : reason;
 }
 
-/* OpenSSL reports a missing file in three different ways, so ask the system first. */
+/* OpenSSL reports a missing file in three different ways, so check with open first. */
 static int check_readable(const char *what, const char *path, struct sr_err *err)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -63,11 +63,11 @@ static int load_ca(SSL_CTX *ctx, const char *path, struct sr_err *err)
         sk_X509_NAME_pop_free(names, X509_NAME_free);
         return sr_err_set(err, SR_INVALID, "CA certificate %s: %s", path, sr_tls_pop_error());
     }
-    SSL_CTX_set_client_CA_list(ctx, names); /* takes them */
+    SSL_CTX_set_client_CA_list(ctx, names); /* takes ownership */
     return SR_OK;
 }
 
-/* Without this OpenSSL asks for a pass phrase on the terminal. */
+/* Keeps OpenSSL from prompting for a passphrase on the terminal. */
 /* NOLINTNEXTLINE(readability-non-const-parameter): the type is OpenSSL's */
 static int no_pass_phrase(char *out, int size, int writing, void *arg)
 {
@@ -78,8 +78,8 @@ static int no_pass_phrase(char *out, int size, int writing, void *arg)
     return -1;
 }
 
-/* Certificates can be under a pass phrase, too. For them OpenSSL uses the default of the process,
- * which must not ask on the terminal either. */
+/* Certificates can also have a passphrase. For those, OpenSSL uses the process's default UI, which
+ * must not prompt either. */
 static int no_session(UI *ui)
 {
     (void)ui;
@@ -104,12 +104,12 @@ static int parse_key(SSL_CTX *ctx, const char *path, const uint8_t *pem, size_t 
         return sr_err_set(err, SR_INVALID, "private key %s: not an unencrypted PEM key: %s", path,
                           sr_tls_pop_error());
     }
-    /* This refuses a key that does not belong to the certificate, which is loaded already. */
+    /* This rejects a key that does not match the certificate, which is already loaded. */
     int used = SSL_CTX_use_PrivateKey(ctx, key);
     EVP_PKEY_free(key);
     if (used != 1 || SSL_CTX_check_private_key(ctx) != 1) {
-        return sr_err_set(err, SR_INVALID, "private key %s: does not fit the certificate: %s", path,
-                          sr_tls_pop_error());
+        return sr_err_set(err, SR_INVALID, "private key %s: does not match the certificate: %s",
+                          path, sr_tls_pop_error());
     }
     return SR_OK;
 }
@@ -128,7 +128,7 @@ static int read_key(int fd, const char *path, uint8_t *pem, size_t *ret_size, st
         }
         size += got > 0 ? (size_t)got : 0;
         if (size == KEY_FILE_BYTES_MAX) {
-            return sr_err_set(err, SR_INVALID, "private key %s: larger than a key can be", path);
+            return sr_err_set(err, SR_INVALID, "private key %s: file is too large", path);
         }
     }
 }
@@ -140,9 +140,10 @@ static int check_mode(int fd, const char *path, struct sr_err *err)
         return sr_err_errno(err, SR_INVALID, errno, "private key %s", path);
     }
     if (sr_secret_file_is_exposed(&file)) {
-        return sr_err_set(err, SR_KEY,
-                          "private key %s: mode %04o lets others at it; run: chmod 0600 %s", path,
-                          (unsigned)file.st_mode & 07777u, path);
+        return sr_err_set(
+            err, SR_KEY,
+            "private key %s: mode %04o allows access by other users; run: chmod 0600 %s", path,
+            (unsigned)file.st_mode & 07777u, path);
     }
     return SR_OK;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * OpenSSL's allocator. Its decoders free their copies of a private key without clearing them, and
- * the key would outlive its certificate in the heap.
+ * Replaces OpenSSL's allocator. Its decoders free copies of a private key without clearing them, so
+ * the key would remain in the heap after its certificate is replaced.
  */
 #include "node/net/tls_heap.h"
 

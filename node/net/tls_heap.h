@@ -7,9 +7,9 @@
 
 #include <stdbool.h>
 
-/* Call it before any other use of OpenSSL. */
+/* Call before any other use of OpenSSL. */
 void sr_tls_heap_init(void);
-/* Whether to wipe all that OpenSSL frees on this thread from now on. */
+/* Sets whether memory that OpenSSL frees on this thread is wiped. */
 void sr_tls_heap_wipe(bool on);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a TLS context is made of, and the questions about the other side that streams and blocking
- * connections share. Only node/net includes this.
+ * Defines the internals of TLS contexts, and the peer checks that streams and blocking connections
+ * share. Only node/net includes this.
  */
 #ifndef SR_NODE_NET_TLS_INTERNAL_H
 #define SR_NODE_NET_TLS_INTERNAL_H
@@ -14,7 +14,7 @@
 
 #define TLS_FILE_COUNT 4
 
-/* What a file was when we read it. */
+/* A file's attributes when it was read. */
 struct tls_stamp {
     dev_t device;
     ino_t inode;
@@ -29,7 +29,7 @@ struct sr_tls_bundle {
     char *member;
     char **client_urls;
     struct tls_stamp stamps[TLS_FILE_COUNT];
-    SSL_CTX *ctx; /* for both sides; it has ticket keys of its own */
+    SSL_CTX *ctx; /* for both roles; has its own ticket keys */
     STACK_OF(X509) * chain;
     STACK_OF(X509) * cas;
     STACK_OF(X509_CRL) * crls;
@@ -39,10 +39,10 @@ struct sr_tls_bundle {
 struct sr_tls_port {
     pthread_mutex_t mutex;
     struct sr_tls_bundle *bundle; /* under the mutex */
-    atomic_uint changes;          /* of the bundle */
+    atomic_uint changes;          /* counts bundle replacements */
 };
 
-/* What a connection remembers of the last look at the other side's certificate. */
+/* A connection's cached result of the last revalidation of the peer's certificate. */
 struct tls_validation {
     unsigned changes;
     enum sr_tls_status status;
@@ -59,10 +59,10 @@ struct sr_tls {
 };
 
 struct sr_tls *sr_tls_reference(struct sr_tls *tls);
-/* The SSL object for a new connection, with the newest certificate. */
+/* Creates the SSL object for a new connection, with the current certificate. */
 SSL *sr_tls_session(struct sr_tls *tls);
 
-/* Give @ctx the versions, suites and callbacks of all our connections. */
+/* Sets the versions, cipher suites, and callbacks that all connections use. */
 void sr_tls_set_rules(SSL_CTX *ctx);
 
 /* Verifies @chain, leaf first, as a handshake would with the CAs of @bundle, for an X509_PURPOSE_*
@@ -72,29 +72,29 @@ int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, in
                   STACK_OF(X509) * *ret_path);
 
 /* tls_revocation.c */
-/* Read the lists of @bundle, whose certificates are there. */
+/* Reads the lists of @bundle, whose certificates must already be loaded. */
 int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err);
-/* X509_V_OK, or why the lists refuse a new connection with @chain. */
+/* Returns X509_V_OK, or why the lists reject a new connection with @chain. */
 int sr_tls_check_crls(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain);
-/* The same for the other side of @ssl, by what its port has now; and whether its CA is still there.
- */
+/* The same for the peer of @ssl, with the port's current bundle. Also checks that its CA is still
+ * trusted. */
 int sr_tls_verify_peer(const SSL *ssl);
-/* As sr_stream_tls_status. @validation begins as zeros. */
+/* As sr_stream_tls_status. Initialize @validation to zero. */
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation);
 
 /* tls_expiry.c */
-/* Seconds since 1970; 0 for NULL and for what is no time. */
+/* Returns seconds since 1970, or 0 for NULL or an invalid time. */
 int64_t sr_tls_seconds(const ASN1_TIME *time);
 
 /* tls_peer.c */
-/* For a client, before its handshake: the server's certificate must have the DNS name @name. */
+/* On a client, before the handshake: requires the DNS name @name in the server's certificate. */
 void sr_tls_expect(SSL *ssl, const char *name);
-/* Why the last SSL call failed: SR_REJECTED or SR_NETWORK. Empties OpenSSL's queue of errors. */
+/* Returns why the last SSL call failed: SR_REJECTED or SR_NETWORK. Clears OpenSSL's error queue. */
 int sr_tls_describe_error(SSL *ssl, const char *server_name, struct sr_err *err);
-/* After the handshake: check that the other side is who it must be. SR_OK or SR_REJECTED. */
+/* Verifies the peer's identity after the handshake. SR_OK or SR_REJECTED. */
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err);
-/* Whether the other side will find @name in @certificate. */
+/* Whether a peer would accept @certificate for @name. */
 bool sr_tls_has_dns_name(X509 *certificate, const char *name);
 /* As sr_stream_has_alpn. */
 bool sr_tls_has_alpn(const SSL *ssl, const char *protocol);
@@ -102,14 +102,14 @@ bool sr_tls_has_alpn(const SSL *ssl, const char *protocol);
 bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name);
 bool sr_tls_peer_key(const SSL *ssl, uint8_t ret_key[32]);
 
-/* The text of the oldest error in OpenSSL's queue. Empties the queue. Never NULL. */
+/* Returns the text of the oldest error in OpenSSL's queue, never NULL, and clears the queue. */
 const char *sr_tls_pop_error(void);
 
 /* ---- tls_files.c ---- */
 
-/* Keep OpenSSL from asking for a pass phrase. Call it once, before any file is read. */
+/* Keeps OpenSSL from prompting for a passphrase. Call once, before any file is read. */
 void sr_tls_forbid_terminal(void);
-/* Read @files into @ctx. @err names the file that is wrong. */
+/* Loads @files into @ctx. @err names the invalid file. */
 int sr_tls_load_files(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_err *err);
 
 #endif

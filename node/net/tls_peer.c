@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who is at the other end of a TLS connection, and why a connection failed. OpenSSL checks chain
- * and name during the handshake; here its verdict becomes an error that people understand.
+ * Identifies the peer of a TLS connection, and describes failures. OpenSSL verifies the chain and
+ * the name during the handshake; this file converts its result to a readable error.
  */
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -24,10 +24,9 @@ static int describe_verify(long verify, const char *server_name, struct sr_err *
 {
     if (verify == X509_V_ERR_HOSTNAME_MISMATCH || verify == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         return sr_err_set(err, SR_REJECTED,
-                          "TLS: the certificate of the other side does not carry the name %s",
-                          server_name);
+                          "TLS: the peer's certificate is not valid for the name %s", server_name);
     }
-    return sr_err_set(err, SR_REJECTED, "TLS: the certificate of the other side: %s",
+    return sr_err_set(err, SR_REJECTED, "TLS: failed to verify the peer's certificate: %s",
                       X509_verify_cert_error_string(verify));
 }
 
@@ -39,7 +38,7 @@ int sr_tls_describe_error(SSL *ssl, const char *server_name, struct sr_err *err)
     bool is_certificate = is_ssl && ERR_GET_REASON(code) == SSL_R_CERTIFICATE_VERIFY_FAILED;
     const char *reason = sr_tls_pop_error();
     if (is_alert) {
-        return sr_err_set(err, SR_REJECTED, "TLS: the other side refused: %s", reason);
+        return sr_err_set(err, SR_REJECTED, "TLS: rejected by the peer: %s", reason);
     }
     long verify = SSL_get_verify_result(ssl);
     if (is_certificate && verify != X509_V_OK) {
@@ -53,7 +52,7 @@ int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *serv
                       struct sr_err *err)
 {
     if (SSL_get0_peer_certificate(ssl) == NULL && sr_tls_verify_peer(ssl) != X509_V_OK) {
-        return sr_err_set(err, SR_REJECTED, "TLS: the other side showed no certificate");
+        return sr_err_set(err, SR_REJECTED, "TLS: the peer presented no certificate");
     }
     long verify = SSL_get_verify_result(ssl);
     if (verify == X509_V_OK) { /* the session may be resumed, or older than a reload */
@@ -62,9 +61,10 @@ int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *serv
     if (verify != X509_V_OK) {
         return describe_verify(verify, server_name, err);
     }
-    const char *wanted = (const char *)tls->alpn + 1; /* a client has one */
+    const char *wanted = (const char *)tls->alpn + 1; /* a client has one protocol */
     if (!tls->is_server && tls->alpn_size > 0 && !sr_tls_has_alpn(ssl, wanted)) {
-        return sr_err_set(err, SR_REJECTED, "TLS: the other side does not speak %.255s", wanted);
+        return sr_err_set(err, SR_REJECTED, "TLS: the peer does not support the protocol %.255s",
+                          wanted);
     }
     return SR_OK;
 }

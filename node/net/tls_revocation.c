@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Revocation lists (RFC 5280). The signature of a list is checked once, when it is read. So asking
- * about a certificate is a look-up, and all open connections can be judged again after a change.
- * A CA without a list has revoked nothing.
+ * Loads and applies certificate revocation lists (RFC 5280). A list's signature is verified once,
+ * when it is read, so checking a certificate is only a lookup, and all open connections can be
+ * revalidated after a change. A CA without a list has revoked nothing.
  */
 #include <errno.h>
 #include <openssl/err.h>
@@ -96,8 +96,8 @@ static const char *read_crls(struct sr_tls_bundle *bundle, BIO *file)
         sr_check(sk_X509_CRL_push(bundle->crls, crl) > 0);
         X509 *signer = find_issuer(bundle, crl);
         if (signer == NULL) {
-            return "no CA of this port has signed it: remove the list, or append its issuer to "
-                   "the certificate file";
+            return "it is not signed by a CA of this port: remove the list, or append its issuer "
+                   "to the certificate file";
         }
         const char *fault = check_extensions(crl);
         if (fault != NULL) {
@@ -105,12 +105,14 @@ static const char *read_crls(struct sr_tls_bundle *bundle, BIO *file)
             return fault;
         }
         sr_check(sk_X509_push(bundle->crl_issuers, signer) > 0);
-        /* The first look-up sorts the list. Do that before other threads see it. */
+        /* The first lookup sorts the list, so do it before other threads can access the list. */
         (void)X509_CRL_get0_by_cert(crl, NULL, signer);
     }
     bool is_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
     const char *reason = sr_tls_pop_error();
-    return !is_end ? reason : sk_X509_CRL_num(bundle->crls) == 0 ? "it holds no list in PEM" : NULL;
+    return !is_end                              ? reason
+           : sk_X509_CRL_num(bundle->crls) == 0 ? "it contains no PEM-encoded list"
+                                                : NULL;
 }
 
 int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err)
@@ -159,14 +161,14 @@ int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tl
         if (!is_kept) {
             return sr_err_set(
                 err, SR_REJECTED,
-                "revocation list %s: a CA's list is missing, or older than the one in force",
+                "revocation list %s: a CA's list is missing, or older than the one in use",
                 fresh->files.crl);
         }
     }
     return SR_OK;
 }
 
-/* ---- Judging ---- */
+/* ---- Validation ---- */
 
 static bool has_expired(const X509_CRL *crl)
 {
@@ -296,7 +298,7 @@ static bool is_own_replaced(const SSL *ssl, const struct sr_tls *tls)
     return differs;
 }
 
-/* An expired list closes nothing that is open, just as an expired certificate does not. */
+/* An expired list, like an expired certificate, does not close open connections. */
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An eventfd, and a flag that saves the system call while a wake-up is on its way.
+ * Implements the wakeup with an eventfd, and a flag that avoids the system call while a wakeup is
+ * pending.
  */
 #include "node/net/wake.h"
 
@@ -42,7 +43,7 @@ void sr_wake_send(void *wake)
 
 void sr_wake_close(struct sr_wake *wake)
 {
-    atomic_store(&wake->is_sent, true); /* what the loop does while it closes sends nothing */
+    atomic_store(&wake->is_sent, true); /* suppress sends while the loop is closing */
     uv_close((uv_handle_t *)&wake->poll, NULL);
     (void)close(wake->fd);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Wakes an event loop from another thread, as uv_async does. Before libuv 1.45, a loop that is
- * woken by uv_async spins until the sender has returned from its system call. It has often just
- * taken the processor from that very sender.
+ * Wakes an event loop from another thread, like uv_async. Before libuv 1.45, a loop woken by
+ * uv_async spins until the sender returns from its system call, often after having preempted that
+ * sender.
  */
 #ifndef SR_NODE_NET_WAKE_H
 #define SR_NODE_NET_WAKE_H
@@ -19,12 +19,13 @@ struct sr_wake {
     void *arg;
 };
 
-/* @loop will call @on_wake. False: there are too few file descriptors. */
+/* Registers @on_wake with @loop. Returns false if the process is out of file descriptors. */
 bool sr_wake_open(struct sr_wake *wake, uv_loop_t *loop, void (*on_wake)(void *arg), void *arg);
-/* Any thread; @wake is a struct sr_wake. The callback begins at least once after this, and sees
- * what the sender wrote before. */
+/* Wakes the loop; @wake is a struct sr_wake. The callback starts at least once after this call, and
+ * sees the sender's earlier writes. Any thread. */
 void sr_wake_send(void *wake);
-/* On the loop, when nobody sends any more. The loop must run once more before @wake is freed. */
+/* Call on the loop, after all senders have stopped. The loop must run once more before @wake is
+ * freed. */
 void sr_wake_close(struct sr_wake *wake);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Frames on a blocking connection, and the hello of the end that connects. A frame has the more
- * time the larger it is, so that only a line that is far too slow times out.
+ * Sends and receives frames on a blocking connection, and performs the client's hello. A frame's
+ * timeout grows with its size, so that only an extremely slow link times out.
  */
 #include "node/peer/bulk.h"
 
@@ -14,13 +14,13 @@
 #include "base/clock.h"
 #include "proto/limits.h"
 
-/* For looking up the name, connecting and TLS. */
+/* Covers name resolution, connecting, and the TLS handshake. */
 #define CONNECT_TIMEOUT_MS 10000
-/* How long the other side may take before its next frame begins. */
+/* How long to wait for the start of the peer's next frame. */
 #define IDLE_TIMEOUT_MS 20000
 #define LENGTH_BYTES    ((size_t)4)
 
-/* How long @size bytes may take, all together. */
+/* Returns the timeout for transferring @size bytes. */
 static unsigned timeout_for(size_t size)
 {
     return IDLE_TIMEOUT_MS + (unsigned)(size * 1000 / SR_PEER_BULK_RATE_MIN);
@@ -33,8 +33,8 @@ struct sr_bulk {
     struct sr_buf in;
     struct sr_arena arena;
     const Strongroom__Hello *hello;   /* in the arena */
-    uint64_t request_ms, response_ms; /* our wall clock around the hello */
-    uint64_t remote_ms;               /* that of the other side in between; 0: not told */
+    uint64_t request_ms, response_ms; /* local wall clock before and after the hello */
+    uint64_t remote_ms;               /* the peer's wall clock in between; 0: not reported */
 };
 
 struct sr_bulk *sr_bulk_accept(struct sr_blocking *blocking, const atomic_bool *stop)
@@ -78,7 +78,7 @@ int sr_bulk_receive(struct sr_bulk *bulk, struct sr_frame *ret_frame, struct sr_
     }
     size_t total = sr_get_u32(bulk->in.data);
     if (total == 0 || total > SR_PEER_FRAME_BYTES_MAX) {
-        return sr_err_set(err, SR_LIMIT, "frame of %zu bytes, at most %d are allowed", total,
+        return sr_err_set(err, SR_LIMIT, "frame of %zu bytes exceeds the limit of %d", total,
                           SR_PEER_FRAME_BYTES_MAX);
     }
     status = sr_blocking_read(bulk->blocking, sr_buf_extend(&bulk->in, total), total,
@@ -126,7 +126,7 @@ static int check_response(const struct sr_bulk_options *options, const Strongroo
                           const Strongroom__Envelope *envelope, struct sr_err *err)
 {
     if (envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_HELLO) {
-        return sr_err_set(err, SR_INVALID, "a message of kind %d where a hello is expected",
+        return sr_err_set(err, SR_INVALID, "expected a hello, but received message type %d",
                           (int)envelope->message_case);
     }
     const Strongroom__Hello *hello = envelope->hello;
@@ -135,18 +135,19 @@ static int check_response(const struct sr_bulk_options *options, const Strongroo
                     (has_no_id || (hello->member_id == options->target &&
                                    hello->cluster_id == options->cluster_id));
     if (is_match && options->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
-        return SR_OK; /* an older version refuses this purpose, but the answer shows that it runs */
+        return SR_OK; /* even a rejection shows that the member is running */
     }
     if (hello->rejection[0] != '\0') {
         return sr_err_set(err, is_match ? status_of(hello->rejection_code) : SR_REJECTED,
-                          "the member says: %.200s", hello->rejection);
+                          "rejected by the member: %.200s", hello->rejection);
     }
     if (!is_match) {
-        return sr_err_set(err, SR_REJECTED, "the answer is of another member or to another hello");
+        return sr_err_set(err, SR_REJECTED, "hello response is from a different member or session");
     }
     if (hello->format != SR_PEER_FORMAT || (hello->incompatible & ~SR_PEER_INCOMPATIBLE) != 0) {
         return sr_err_set(err, SR_REJECTED,
-                          "peer format %" PRIu32 " with features 0x%" PRIx64 ", here it is %d",
+                          "unsupported peer format %" PRIu32 " with features 0x%" PRIx64
+                          "; expected %d",
                           hello->format, hello->incompatible, SR_PEER_FORMAT);
     }
     return SR_OK;

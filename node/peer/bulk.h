@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A connection between members for large amounts of data. It begins with a hello, as links do. Then
- * it leaves the consensus loop, so that it delays no heartbeat. Each end belongs to a thread that
- * may block. The end that connects speaks first; what follows depends on the purpose
+ * Provides connections between members for bulk data. Like a link, a bulk connection starts with a
+ * hello; it then leaves the consensus loop, so that it cannot delay heartbeats. Each side is owned
+ * by a thread that may block. The client sends first, and the protocol depends on the purpose
  * (node/snapshot, node/cluster/join.h).
  */
 #ifndef SR_NODE_PEER_BULK_H
@@ -15,8 +15,8 @@
 
 struct sr_bulk;
 
-/* Which member to connect to, and what for. A node that wants to join knows no ids yet: they are 0,
- * and target_name is NULL. Then the certificate must have the host of the address. */
+/* The target member and the purpose. A joining node has no IDs yet: they are 0, target_name is
+ * NULL, and the server's certificate must be valid for the host of the address. */
 struct sr_bulk_options {
     uint64_t cluster_id;
     uint64_t self;
@@ -30,31 +30,31 @@ struct sr_bulk_options {
     const atomic_bool *stop; /* see node/net/blocking.h */
 };
 
-/* Connect, say hello and read the answer. Errors as for sr_blocking_connect; SR_REMOVED when the
- * other side says that we were removed, SR_LIMIT when it is busy, SR_REJECTED with its reason. */
+/* Connects and exchanges hellos. Errors as for sr_blocking_connect; SR_REMOVED if the peer reports
+ * that this node was removed, SR_LIMIT if it is busy, SR_REJECTED with its reason. */
 int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret,
                     struct sr_err *err);
-/* After that: the other side's hello. It is valid until the next sr_bulk_receive. */
+/* After connecting: returns the peer's hello, which is valid until the next sr_bulk_receive. */
 const Strongroom__Hello *sr_bulk_hello(const struct sr_bulk *bulk);
-/* After that: by how much our wall clock is at least ahead of the other side's (behind: negative).
- * A slow network never adds to it. False: the other side did not tell its time. */
+/* After connecting: gets a lower bound on how far the local wall clock is ahead of the peer's
+ * (negative: behind). Network delay never inflates it. False: the peer did not report its time. */
 bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms);
-/* The accepting end. Takes over @blocking; the loop has read its hello already. */
+/* Creates the server side. Takes ownership of @blocking, whose hello the loop has already read. */
 struct sr_bulk *sr_bulk_accept(struct sr_blocking *blocking, const atomic_bool *stop);
-void sr_bulk_close(struct sr_bulk *bulk); /* says goodbye first; NULL is fine */
+void sr_bulk_close(struct sr_bulk *bulk); /* shuts down gracefully; accepts NULL */
 
 /* As sr_blocking_write. */
 int sr_bulk_send(struct sr_bulk *bulk, const Strongroom__Envelope *envelope,
                  struct sr_bytes payload, struct sr_err *err);
-/* Read the next frame, which is valid until the next call. Errors as for sr_blocking_read;
- * SR_INVALID or SR_LIMIT when the frame is malformed. */
+/* Reads the next frame, which is valid until the next call. Errors as for sr_blocking_read;
+ * SR_INVALID or SR_LIMIT if the frame is malformed. */
 int sr_bulk_receive(struct sr_bulk *bulk, struct sr_frame *ret_frame, struct sr_err *err);
 
 bool sr_bulk_has_dns_name(const struct sr_bulk *bulk, const char *name);
 const char *sr_bulk_address(const struct sr_bulk *bulk);
 /* As sr_blocking_peer_key. */
 bool sr_bulk_peer_key(const struct sr_bulk *bulk, uint8_t ret_key[32]);
-/* Whether the node is stopping, so that the thread has to end. */
+/* Whether the node is stopping, in which case the thread must exit. */
 bool sr_bulk_is_stopped(const struct sr_bulk *bulk);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Bulk connections that come in. After its hello, each leaves the loop and gets a thread of its
- * own. There may be only a few of them. The loop's tick joins the threads that are done.
+ * Serves incoming bulk connections. After its hello, each moves from the loop to its own thread;
+ * their number is limited. The loop's tick joins finished threads.
  */
 #include <string.h>
 
@@ -15,9 +15,9 @@ struct bulk_call {
     struct sr_peers *peers;
     struct sr_bulk *bulk;
     uv_thread_t thread;
-    Strongroom__Hello response; /* to the hello of the other side */
+    Strongroom__Hello response; /* to the peer's hello */
     uint64_t member;
-    uint8_t key[32]; /* of the other side's certificate */
+    uint8_t key[32]; /* of the peer's certificate */
     atomic_bool is_done;
 };
 
@@ -72,7 +72,7 @@ bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongro
 {
     sr_check(peers->events.on_bulk != NULL && !peers->is_closing);
     uint8_t key[32] = {0};
-    sr_stream_peer_key(stream, key); /* now, because sr_stream_detach takes it away */
+    sr_stream_peer_key(stream, key); /* before sr_stream_detach takes the TLS session */
     struct sr_blocking *blocking = sr_stream_detach(stream, &peers->is_bulk_stopped);
     if (blocking == NULL) {
         return false;
@@ -84,10 +84,10 @@ bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongro
     call->bulk = sr_bulk_accept(blocking, &peers->is_bulk_stopped);
     link_fill_response(peers, &call->response, hello);
     if (uv_thread_create(&call->thread, serve_bulk, call) != 0) {
-        sr_log(SR_LOG_ERROR, "peer", "no thread for a bulk connection", "");
+        sr_log(SR_LOG_ERROR, "peer", "failed to start a thread for a bulk connection", "");
         sr_bulk_close(call->bulk);
         sr_free(call);
-        return true; /* it is off the loop, and closed */
+        return true; /* detached from the loop, and closed */
     }
     call->next = peers->bulk_calls;
     peers->bulk_calls = call;

@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds two nodes that run as one member: somebody cloned a machine, with its data directory. Each
- * of them takes the place of the other's connection here, again and again.
+ * Detects two processes that run as the same member, which happens when a machine is cloned with
+ * its data directory. Their connections then keep replacing each other.
  *
- * The first half of a session's number is drawn by each process when it starts. So a restarted node
- * comes with a new number, and the old number never comes back. When an old number does come back,
- * both processes run:
+ * Each process generates the first half of its session IDs randomly at startup. A restarted node
+ * has a new value, and its old one never returns. If an old value does return, both processes are
+ * running:
  *
  *   a  b        b may be a after a restart
- *   a  b  a     both run: a was here first and stays, b is refused while a is connected
+ *   a  b  a     both are running: a came first and is kept; b is rejected while a is connected
  *
- * The one that was here first is mostly the original.
+ * The one that came first is usually the original.
  */
 #include "base/log.h"
 #include "node/peer/peers_internal.h"
 
 static void log_duplicate(const struct member *member, const char *kept, const char *rejected)
 {
-    sr_log(SR_LOG_ERROR, "peer", "two nodes run as one member: was its machine cloned?",
-           "member=%s kept=%s refused=%s hint=\"stop the clone at once: it has the same "
-           "identity, and votes a second time\"",
+    sr_log(SR_LOG_ERROR, "peer", "duplicate member detected; the machine may have been cloned",
+           "member=%s kept=%s rejected=%s hint=\"stop the clone immediately: it has the same "
+           "identity and can vote twice\"",
            member->name, kept, rejected);
 }
 
@@ -33,8 +33,8 @@ bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, con
     }
     if (process == duplicate->rejected && member->current != NULL) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__SUPERSEDED,
-                    "another node runs as member %s, too: one of the two machines is a clone and "
-                    "has to be stopped",
+                    "another node is also running as member %s; one of the two machines is a clone "
+                    "and must be stopped",
                     member->name);
         return true;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs and unpacks frames. What comes in is checked in this order: the two lengths, the envelope,
- * and then whether the payload is as long as the envelope says.
+ * Packs and unpacks frames. Input is validated in this order: the two lengths, the envelope, and
+ * the payload's length against the envelope.
  */
 #include "node/peer/frame.h"
 
@@ -33,7 +33,7 @@ void sr_frame_append(struct sr_buf *out, const Strongroom__Envelope *envelope,
     }
 }
 
-/* How many bytes follow the envelope, as it says itself. */
+/* Returns the payload size that the envelope declares. */
 static uint64_t listed_bytes(const Strongroom__Envelope *envelope)
 {
     uint64_t sum = 0;
@@ -58,15 +58,15 @@ static uint64_t listed_bytes(const Strongroom__Envelope *envelope)
 static int check_lengths(size_t total, size_t envelope_size, struct sr_err *err)
 {
     if (total > SR_PEER_FRAME_BYTES_MAX) {
-        return sr_err_set(err, SR_LIMIT, "frame of %zu bytes, at most %d are allowed", total,
+        return sr_err_set(err, SR_LIMIT, "frame of %zu bytes exceeds the limit of %d", total,
                           SR_PEER_FRAME_BYTES_MAX);
     }
     if (total < LENGTH_BYTES || envelope_size > total - LENGTH_BYTES) {
-        return sr_err_set(err, SR_INVALID, "frame of %zu bytes with an envelope of %zu", total,
-                          envelope_size);
+        return sr_err_set(err, SR_INVALID, "frame of %zu bytes cannot hold an envelope of %zu",
+                          total, envelope_size);
     }
     if (envelope_size > SR_PEER_ENVELOPE_BYTES_MAX) {
-        return sr_err_set(err, SR_LIMIT, "envelope of %zu bytes, at most %d are allowed",
+        return sr_err_set(err, SR_LIMIT, "envelope of %zu bytes exceeds the limit of %d",
                           envelope_size, SR_PEER_ENVELOPE_BYTES_MAX);
     }
     return SR_OK;
@@ -80,7 +80,7 @@ int sr_frame_take(const uint8_t *data, size_t size, struct sr_arena *arena,
     if (reader.failed) {
         return SR_AGAIN;
     }
-    /* When the second length has not come yet, check only the first. */
+    /* If the second length has not arrived yet, check only the first. */
     size_t envelope_size = sr_reader_left(&reader) >= LENGTH_BYTES ? sr_read_u32(&reader) : 0;
     int status = check_lengths(total, envelope_size, err);
     if (status != SR_OK) {
@@ -101,10 +101,10 @@ int sr_frame_take(const uint8_t *data, size_t size, struct sr_arena *arena,
     }
     Strongroom__Envelope *envelope = (Strongroom__Envelope *)message;
     if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE__NOT_SET) {
-        return sr_err_set(err, SR_INVALID, "envelope without a message that is known here");
+        return sr_err_set(err, SR_INVALID, "envelope has no known message type");
     }
     if (listed_bytes(envelope) != payload.size) {
-        return sr_err_set(err, SR_INVALID, "payload of %zu bytes, the envelope lists %llu",
+        return sr_err_set(err, SR_INVALID, "payload has %zu bytes, but the envelope declares %llu",
                           payload.size, (unsigned long long)listed_bytes(envelope));
     }
     *ret_frame = (struct sr_frame){.envelope = envelope, .payload = payload};

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The frame between members, inside TLS:
+ * Defines the frames that members exchange over TLS:
  *
  *   total u32      bytes after this field, at most SR_PEER_FRAME_BYTES_MAX
  *   envelope u32   bytes of the packed strongroom.Envelope, at most SR_PEER_ENVELOPE_BYTES_MAX
- *   envelope       which message it is (proto/peer.proto)
+ *   envelope       the message (proto/peer.proto)
  *   payload        the rest: raw bytes of entries or commands, as the envelope lists them
  */
 #ifndef SR_NODE_PEER_FRAME_H
@@ -16,27 +16,27 @@
 #include "proto/peer.pb-c.h"
 
 #define SR_PEER_FORMAT 2
-/* With it TLS refuses a client of the API that comes to this port by mistake. */
+/* Makes TLS reject an API client that connects to the peer port by mistake. */
 #define SR_PEER_ALPN "strongroom-peer"
-/* Flags of the hello; there are none yet. A change that old versions may ignore gets a bit in the
- * first. A change that they would misunderstand gets one in the second. */
+/* Feature flags of the hello; none exist yet. A change that older versions may ignore gets a
+ * compatible bit, and one that they would misinterpret gets an incompatible bit. */
 #define SR_PEER_COMPATIBLE   ((uint64_t)0)
 #define SR_PEER_INCOMPATIBLE ((uint64_t)0)
 
-/* Append one frame to @out. The payload consists of @payload_count pieces. The frame must be within
- * the limits, so the caller splits batches that are too large. */
+/* Appends one frame, whose payload is @payload_count chunks, to @out. The frame must be within the
+ * limits, so the caller must split larger batches. */
 void sr_frame_append(struct sr_buf *out, const Strongroom__Envelope *envelope,
                      const struct sr_bytes *payload, size_t payload_count);
 
 struct sr_frame {
     Strongroom__Envelope *envelope; /* in the caller's arena */
-    struct sr_bytes payload;        /* in place */
+    struct sr_bytes payload;        /* points into the input */
 };
 
-/* Take one frame from the start of @data. Returns SR_OK and sets *ret_used; SR_AGAIN when more
- * bytes are needed; SR_INVALID or SR_LIMIT when the frame is malformed, and the connection must be
- * closed. The lengths in the envelope always add up to the payload. The envelope is unpacked into
- * @arena; the payload stays in @data. */
+/* Parses one frame from the start of @data, and sets *ret_used. SR_AGAIN: more bytes are needed.
+ * SR_INVALID or SR_LIMIT: the frame is malformed, and the connection must be closed. On success,
+ * the lengths in the envelope add up to the payload. The envelope is unpacked into @arena; the
+ * payload stays in @data. */
 int sr_frame_take(const uint8_t *data, size_t size, struct sr_arena *arena,
                   struct sr_frame *ret_frame, size_t *ret_used, struct sr_err *err);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A connection that a member opened to us, and that we receive on. We send only answers on it: to
- * the hello and to pings. Until the hello is accepted the other side is a guest
+ * Handles a connection opened by another member, on which this node receives. Only responses to the
+ * hello and to pings are sent on it. Until its hello is accepted, it counts as a pending handshake
  * (node/net/handshakes.h).
  */
 #include <string.h>
@@ -13,8 +13,8 @@
 #include "base/mailbox.h"
 #include "node/peer/peers_internal.h"
 
-/* Strangers can connect as often as they like, so the log gets at most one line about them in this
- * time. The same line comes again only after a longer time, because port checks would repeat it. */
+/* Rate limit for logging unauthenticated connections, which any host can open. An identical line is
+ * suppressed for longer, because port checks would repeat it. */
 #define REJECTION_LOG_INTERVAL_NS ((uint64_t)1000 * 1000 * 1000)
 #define REJECTION_LOG_REPEAT_NS   (600 * REJECTION_LOG_INTERVAL_NS)
 
@@ -29,11 +29,11 @@ static void log_unauthenticated(struct sr_peers *peers, const char *address, con
     }
     memcpy(peers->unauthenticated_logged, text, sizeof(text));
     peers->unauthenticated_logged_ns += since_ns;
-    sr_log(SR_LOG_WARN, "peer", "link refused", "address=%s direction=in reason=\"%s\"", address,
-           text);
+    sr_log(SR_LOG_WARN, "peer", "peer connection rejected", "address=%s direction=in reason=\"%s\"",
+           address, text);
 }
 
-/* We refused a node that claims to be @member. Log each reason once. */
+/* Logs the rejection of a node that claims to be @member, once per reason. */
 static void log_rejection(struct member *member, const char *address, const char *reason)
 {
     sr_count(&member->metrics.rejected_links, 1);
@@ -45,8 +45,8 @@ static void log_rejection(struct member *member, const char *address, const char
         return;
     }
     memcpy(member->rejected, text, sizeof(text));
-    sr_log(SR_LOG_WARN, "peer", "link refused", "member=%s direction=in address=%s reason=\"%s\"",
-           member->name, address, text);
+    sr_log(SR_LOG_WARN, "peer", "peer connection rejected",
+           "member=%s direction=in address=%s reason=\"%s\"", member->name, address, text);
 }
 
 static struct sr_handshakes *handshakes_of(const struct incoming *incoming)
@@ -55,7 +55,7 @@ static struct sr_handshakes *handshakes_of(const struct incoming *incoming)
     return incoming->is_member_host ? &peers->member_hosts : &peers->unknown_hosts;
 }
 
-/* From now on no frame of it is delivered. */
+/* Stops delivering the connection's frames. */
 static void stop_delivery(struct incoming *incoming)
 {
     incoming->is_closing = true;
@@ -78,7 +78,7 @@ static void close_with_warning(struct incoming *incoming, const char *reason)
     if (incoming->member == NULL) {
         log_unauthenticated(incoming->peers, sr_stream_peer_address(incoming->stream), text);
     } else {
-        sr_log(SR_LOG_WARN, "peer", "link closed", "member=%s direction=in reason=\"%s\"",
+        sr_log(SR_LOG_WARN, "peer", "peer link closed", "member=%s direction=in reason=\"%s\"",
                incoming->member->name, text);
     }
     incoming_close(incoming, true);
@@ -100,7 +100,7 @@ static void reject_hello(struct incoming *incoming, const Strongroom__Hello *hel
     incoming_close(incoming, false);
 }
 
-/* Whether a connection for something else than consensus is welcome; clears or fills @rejection. */
+/* Whether to accept a connection that is not a consensus link. Clears or fills @rejection. */
 static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello *hello,
                        struct rejection *rejection)
 {
@@ -115,13 +115,13 @@ static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello 
     }
     if (peers->events.on_bulk == NULL ||
         (!is_join && hello->purpose != STRONGROOM__HELLO__PURPOSE__SNAPSHOT)) {
-        link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT, "purpose %d is not known here",
-                    (int)hello->purpose);
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT,
+                    "unknown connection purpose %d", (int)hello->purpose);
         return false;
     }
     if (bulk_is_busy(peers, incoming->stream, hello->purpose)) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__BUSY,
-                    "enough connections of this kind are served already, try later");
+                    "too many connections of this type; try again later");
         return false;
     }
     return true;
@@ -141,13 +141,13 @@ static void handle_bulk_hello(struct incoming *incoming, const Strongroom__Hello
         return;
     }
     if (incoming->input.has_more || !bulk_serve(peers, incoming->stream, hello)) {
-        close_with_warning(incoming, "more than a hello before its answer");
+        close_with_warning(incoming, "data received before the hello response was sent");
         return;
     }
     stop_delivery(incoming); /* on_close does the rest */
 }
 
-/* From now on the frames of @member are those that come on this connection. */
+/* Makes this connection the source of @member's frames. */
 static void accept_link(struct incoming *incoming, struct member *member,
                         const Strongroom__Hello *hello)
 {
@@ -162,8 +162,9 @@ static void accept_link(struct incoming *incoming, struct member *member,
     link_record_hello(incoming->peers, member, hello);
     member->rejected[0] = '\0';
     incoming->input.frame_bytes_max = SR_PEER_FRAME_BYTES_MAX;
-    sr_log(SR_LOG_INFO, "peer", "link up", "member=%s direction=in address=%s features=%u",
-           member->name, sr_stream_peer_address(incoming->stream), hello->feature_level);
+    sr_log(SR_LOG_INFO, "peer", "peer link up",
+           "member=%s direction=in address=%s feature_level=%u", member->name,
+           sr_stream_peer_address(incoming->stream), hello->feature_level);
 }
 
 static void handle_hello(struct incoming *incoming, const Strongroom__Hello *hello)
@@ -189,7 +190,7 @@ static void handle_hello(struct incoming *incoming, const Strongroom__Hello *hel
         return;
     }
     if (member->current != NULL && member->current->sequence > incoming->sequence) {
-        /* A member opens a new connection only after it has given up the old one. */
+        /* A member opens a new connection only after abandoning the old one. */
         link_reject(&rejection, STRONGROOM__HELLO__REJECTION__SUPERSEDED,
                     "superseded by a newer connection");
         reject_hello(incoming, hello, &rejection);
@@ -207,7 +208,7 @@ static void send_pong(struct incoming *incoming, const Strongroom__Ping *ping)
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_PONG;
     envelope.pong = &pong;
-    /* A member that does not read our pongs gets no more of them, so what waits here is bounded. */
+    /* Drop pongs if the member is not reading them, so that the queue stays bounded. */
     struct sr_buf *out = sr_stream_write_buffer(incoming->stream);
     if (out != NULL && sr_stream_pending(incoming->stream) < HELLO_FRAME_BYTES_MAX) {
         sr_frame_append(out, &envelope, NULL, 0);
@@ -222,14 +223,13 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
     Strongroom__Envelope__MessageCase kind = frame->envelope->message_case;
     bool is_hello = kind == STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     if (is_hello != (incoming->member == NULL) || kind == STRONGROOM__ENVELOPE__MESSAGE_PONG) {
-        close_with_warning(incoming, is_hello ? "a second hello"
-                                              : "a message where none of its kind is expected");
+        close_with_warning(incoming, is_hello ? "duplicate hello" : "unexpected message type");
     } else if (is_hello) {
         handle_hello(incoming, frame->envelope->hello);
     } else if (kind == STRONGROOM__ENVELOPE__MESSAGE_PING) {
         send_pong(incoming, frame->envelope->ping);
     } else {
-        sr_check(incoming->member->current == incoming); /* or messages could change places */
+        sr_check(incoming->member->current == incoming); /* or messages could be reordered */
         peers->events.on_frame(peers->arg, incoming->member->id, frame);
     }
     return !incoming->is_closing;
@@ -238,7 +238,7 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
 static void on_open(void *arg, struct sr_stream *stream)
 {
     (void)arg;
-    (void)stream; /* the other side speaks first */
+    (void)stream; /* the peer sends first */
 }
 
 static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, size_t size)
@@ -268,7 +268,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     if (!incoming->is_closing && incoming->member == NULL && reason->status != SR_OK) {
         log_unauthenticated(peers, sr_stream_peer_address(stream), reason->text);
     } else if (!incoming->is_closing && incoming->member != NULL) {
-        sr_log(SR_LOG_INFO, "peer", "link closed", "member=%s direction=in reason=\"%s\"",
+        sr_log(SR_LOG_INFO, "peer", "peer link closed", "member=%s direction=in reason=\"%s\"",
                incoming->member->name, reason->text);
     }
     stop_delivery(incoming);
@@ -293,7 +293,7 @@ static void track_handshake(struct incoming *incoming, uv_os_sock_t fd, uint16_t
     struct sr_handshake *victim = sr_handshakes_add(handshakes_of(incoming), &incoming->handshake);
     if (victim != NULL) {
         close_with_warning(sr_container(victim, struct incoming, handshake),
-                           "too many connections at once");
+                           "too many pending handshakes");
     }
 }
 
@@ -325,12 +325,13 @@ void incoming_tick(struct incoming *incoming, uint64_t now_ns)
 {
     link_input_trim(&incoming->input);
     if (!incoming->is_closing && now_ns - incoming->last_receive_ns > LINK_IDLE_TIMEOUT_NS) {
-        close_with_warning(incoming, "silent for too long");
+        close_with_warning(incoming, "idle timeout");
     } else if (!incoming->is_closing &&
                migration_is_overdue(incoming->stream, &incoming->dropped_ca_ticks)) {
         close_with_warning(incoming, "its certificate is no longer trusted");
     } else if (incoming->handshake.is_pending &&
                now_ns - incoming->accepted_ns > SR_HANDSHAKE_TIMEOUT_MS * UINT64_C(1000000)) {
-        close_with_warning(incoming, "no hello in time"); /* though it sends a byte now and then */
+        close_with_warning(incoming,
+                           "timed out waiting for the hello"); /* even if bytes trickle in */
     }
 }

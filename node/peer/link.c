@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What incoming and outgoing links share: how a byte stream becomes frames, and how a hello is
- * written and checked.
+ * Implements what incoming and outgoing links share: splitting a byte stream into frames, and
+ * building and validating hellos.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -13,7 +13,7 @@
 #include "node/peer/peers_internal.h"
 
 #define LENGTH_BYTES ((size_t)4)
-/* After a large frame its buffer stays. An idle link keeps no more than this. */
+/* The buffer is kept after a large frame, but an idle link frees it if it exceeds this size. */
 #define PARTIAL_KEEP_BYTES ((size_t)1024 * 1024)
 
 void link_input_init(struct link_input *input)
@@ -39,13 +39,13 @@ static int check_announced(const struct link_input *input, const uint8_t *frame,
 {
     size_t announced = sr_get_u32(frame);
     if (announced > input->frame_bytes_max) {
-        return sr_err_set(err, SR_LIMIT, "frame of %zu bytes, at most %zu are allowed now",
+        return sr_err_set(err, SR_LIMIT, "frame of %zu bytes exceeds the current limit of %zu",
                           announced, input->frame_bytes_max);
     }
     return SR_OK;
 }
 
-/* A frame has begun in partial. Move what is missing of it there from *data. */
+/* Completes the frame in partial with bytes from *data. */
 static int complete_partial(struct link_input *input, struct sr_bytes *data, bool *ret_complete,
                             struct sr_err *err)
 {
@@ -66,7 +66,7 @@ static int complete_partial(struct link_input *input, struct sr_bytes *data, boo
         size_t missing = wanted - input->partial.size;
         size_t moved = missing < data->size ? missing : data->size;
         if (moved == 0) {
-            *ret_complete = missing == 0; /* a frame of no bytes: sr_frame_take will refuse it */
+            *ret_complete = missing == 0; /* an empty frame, which sr_frame_take rejects */
             return SR_OK;
         }
         sr_buf_append(&input->partial, data->data, moved);
@@ -75,7 +75,7 @@ static int complete_partial(struct link_input *input, struct sr_bytes *data, boo
     }
 }
 
-/* Take one frame from @data and hand it over. SR_AGAIN when it is not whole. @has_more: more bytes
+/* Parses and delivers one frame from @data. SR_AGAIN: it is incomplete. @has_more: more bytes
  * follow @data. */
 static int take_frame(struct link_input *input, struct sr_bytes data, bool has_more,
                       link_frame_cb *on_frame, void *arg, size_t *ret_used, bool *ret_keep_reading,
@@ -207,7 +207,7 @@ void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code,
 {
     va_list args;
     va_start(args, format);
-    vsnprintf(rejection->text, sizeof(rejection->text), format, args); /* NOLINT: it is */
+    vsnprintf(rejection->text, sizeof(rejection->text), format, args); /* NOLINT: args is set */
     va_end(args);
     rejection->code = code;
 }
@@ -217,12 +217,13 @@ bool link_check_format(const Strongroom__Hello *hello, struct rejection *rejecti
     *rejection = (struct rejection){0};
     if (hello->format != SR_PEER_FORMAT) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT,
-                    "peer format %" PRIu32 ", here it is %d", hello->format, SR_PEER_FORMAT);
+                    "unsupported peer format %" PRIu32 "; expected %d", hello->format,
+                    SR_PEER_FORMAT);
         return false;
     }
     if ((hello->incompatible & ~SR_PEER_INCOMPATIBLE) != 0) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT,
-                    "peer features 0x%" PRIx64 ", which this version does not know",
+                    "peer features 0x%" PRIx64 " are not supported by this version",
                     hello->incompatible & ~SR_PEER_INCOMPATIBLE);
         return false;
     }
@@ -237,8 +238,8 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
     }
     if (hello->cluster_id != peers->cluster_id) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__WRONG_CLUSTER,
-                    "cluster id %016" PRIx64 ", here it is %016" PRIx64, hello->cluster_id,
-                    peers->cluster_id);
+                    "cluster id mismatch: got %016" PRIx64 ", expected %016" PRIx64,
+                    hello->cluster_id, peers->cluster_id);
         return NULL;
     }
     struct member *member = members_find(peers, hello->member_id);
@@ -249,27 +250,29 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
     }
     if (member == NULL) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__WRONG_MEMBER,
-                    "member id %016" PRIx64 " is not another member here", hello->member_id);
+                    "member id %016" PRIx64 " is not a known peer", hello->member_id);
         return NULL;
     }
     if (!sr_stream_peer_has_dns_name(stream, member->name)) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__CERTIFICATE,
-                    "member id %016" PRIx64 " is %.100s, which the certificate does not name",
+                    "member id %016" PRIx64
+                    " is %.100s, but the certificate is not valid for that name",
                     member->id, member->name);
         return NULL;
     }
     if (hello->incarnation != 0 && member->incarnation != 0 &&
         hello->incarnation != member->incarnation) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__REUSED_ID,
-                    "member id %016" PRIx64 " came with another data directory than before: bring "
-                    "back the one that it had, or make it a new member with strongroom rebuild",
+                    "member id %016" PRIx64
+                    " has a different data directory than before; restore its original directory, "
+                    "or make it a new member with strongroom node rebuild",
                     member->id);
         return NULL;
     }
     if (hello->target_id != peers->self) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__WRONG_MEMBER,
-                    "meant for member id %016" PRIx64 ", this is %016" PRIx64, hello->target_id,
-                    peers->self);
+                    "hello is addressed to member id %016" PRIx64 ", but this is %016" PRIx64,
+                    hello->target_id, peers->self);
         return NULL;
     }
     return member;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Looks up the host name in a member's address, for one attempt to connect. The member may move or
- * leave meanwhile: then the result is not used.
+ * Resolves the host name in a member's address for one connection attempt. The result is discarded
+ * if the member has moved or been removed in the meantime.
  */
 #include "base/check.h"
 #include "node/net/address.h"
 #include "node/peer/peers_internal.h"
 
-/* A name may have several addresses: each attempt takes the next one. */
+/* A name may have several addresses; each attempt uses the next one. */
 static const struct sockaddr *choose_address(const struct addrinfo *found, unsigned attempt)
 {
     unsigned count = 0;
@@ -34,7 +34,7 @@ static void on_resolved(uv_getaddrinfo_t *lookup, int status, struct addrinfo *f
         outgoing_connect(outgoing, address);
     } else if (is_wanted) {
         struct sr_err err;
-        sr_err_set(&err, SR_NETWORK, "look up %.255s: %s", outgoing->member->address,
+        sr_err_set(&err, SR_NETWORK, "failed to resolve %.255s: %s", outgoing->member->address,
                    uv_strerror(status));
         outgoing_retry_later(outgoing, &err);
     }
@@ -55,7 +55,7 @@ void outgoing_resolve(struct outgoing *outgoing)
         uv_getaddrinfo(outgoing->peers->loop, &outgoing->lookup, on_resolved, host, port, &hints);
     if (failure != 0) {
         struct sr_err err;
-        sr_err_set(&err, SR_NETWORK, "look up %s: %s", host, uv_strerror(failure));
+        sr_err_set(&err, SR_NETWORK, "failed to resolve %s: %s", host, uv_strerror(failure));
         outgoing_retry_later(outgoing, &err);
         return;
     }

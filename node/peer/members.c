@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who the other members are, and how they come and go. A member that leaves is not found any more
- * from that moment on. Its memory is freed when the last of its handles has called back.
+ * Maintains the list of other members. A removed member disappears from lookups immediately, and is
+ * freed when its last handle has closed.
  *
  *   (new) ──► member ──► leaving: no events, no metrics ──► freed
  *                        its links send what is queued, and close
  *
- * Only the loop changes the list and the addresses in it. It does so under the mutex, because other
+ * Only the loop modifies the list and its addresses. It holds the mutex to do so, because other
  * threads read them.
  */
 #include <stdio.h>
@@ -69,7 +69,7 @@ void members_unreference(struct member *member)
         return;
     }
     sr_check(member->is_leaving || peers->is_closing);
-    /* Incoming links that are still closing may live longer. */
+    /* Incoming links that are still closing may outlive the member. */
     for (struct incoming *link = peers->incoming; link != NULL; link = link->next) {
         if (link->member == member) {
             link->member = NULL;
@@ -88,7 +88,7 @@ void members_unreference(struct member *member)
     peers_unreference(peers);
 }
 
-/* Whether it has a name, to check certificates by, and an address, to connect to. */
+/* Whether @member has a valid name, for checking its certificate, and a valid address. */
 static bool can_be_linked(const struct sr_peer_member *member)
 {
     char host[SR_HOST_TEXT_MAX];
@@ -149,15 +149,15 @@ static void set_address(struct member *member, const char *address)
     outgoing_move(&member->outgoing);
 }
 
-/* Whether the node that we are linked to has another data directory than the record says now. */
+/* Whether the linked node's data directory differs from the one that is now in the membership. */
 static bool has_other_incarnation(const struct member *member, const struct sr_peer_member *wanted)
 {
     return wanted->incarnation != 0 && member->incarnation != 0 &&
            wanted->incarnation != member->incarnation;
 }
 
-/* Whether @member stays as it is. One that has got another name needs another certificate, too: it
- * leaves and comes back. */
+/* Whether to keep @member. A renamed member needs a different certificate, so it is removed and
+ * added again. */
 static bool is_wanted(const struct member *member, const struct sr_peer_member *members,
                       size_t member_count)
 {
@@ -199,11 +199,11 @@ void sr_peers_set_members(struct sr_peers *peers, const struct sr_peer_member *m
     if (removed.count > 0) {
         memcpy(peers->removed, removed.ids, removed.count * sizeof(uint64_t));
     }
-    /* First remove, then add: so other threads never see more than SR_PEERS_MAX. Nobody is freed
-     * before the loop's next turn, so it is safe to go on to the next one. */
+    /* Remove before adding, so that other threads never see more than SR_PEERS_MAX. Nothing is
+     * freed before the next loop iteration, so the traversal is safe. */
     for (struct member *at = peers->members; at != NULL; at = at->next) {
         if (!at->is_leaving && !is_wanted(at, members, member_count)) {
-            sr_log(SR_LOG_INFO, "peer", "no member any more", "member=%s", at->name);
+            sr_log(SR_LOG_INFO, "peer", "peer removed", "member=%s", at->name);
             remove_member(peers, at);
         }
     }

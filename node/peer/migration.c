@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Moves a link to a new connection when our certificate was replaced, or the CA of the other side
- * was dropped. To cut it instead would lose frames, and with them writes on their way to the
- * leader.
+ * Migrates a link to a new connection when the local certificate is replaced or the peer's CA is no
+ * longer trusted. Simply reconnecting would lose frames, including writes forwarded to the leader.
  *
- *   CONNECTING   the old connection still carries everything
- *   DRAINING     frames wait. The answer to a ping shows that all earlier ones have arrived
- *   GREETING     the hello on the new connection makes the member close the old one
+ *   CONNECTING   the old connection still carries all frames
+ *   DRAINING     frames are held; a pong confirms that all earlier ones have arrived
+ *   HELLO_SENT   the hello on the new connection makes the member close the old one
  *
- * So frames wait for two round trips. After a failure the old connection goes on, unless the member
- * has taken the hello: then the link is lost, as any may be.
+ * Frames are therefore held for two round trips. After a failure the old connection continues,
+ * unless the member has already accepted the hello; that is then an ordinary link failure.
  */
 #include "base/clock.h"
 #include "base/log.h"
@@ -60,8 +59,8 @@ void migration_cancel(struct outgoing *outgoing)
 
 static void abort_migration(struct outgoing *outgoing, const char *reason)
 {
-    sr_log(SR_LOG_WARN, "peer", "link not renewed", "member=%s reason=\"%s\"",
-           outgoing->member->name, reason);
+    sr_log(SR_LOG_WARN, "peer", "failed to migrate the peer link to a new connection",
+           "member=%s reason=\"%s\"", outgoing->member->name, reason);
     migration_cancel(outgoing);
     outgoing->migration.backoff_ticks = BACKOFF_TICKS;
 }
@@ -79,7 +78,7 @@ void migration_drained(struct outgoing *outgoing)
     struct migration *migration = &outgoing->migration;
     if (migration->state == MIGRATION_DRAINING) {
         migration->state = MIGRATION_HELLO_SENT;
-        sr_stream_pause(outgoing->stream); /* its end may come before the answer */
+        sr_stream_pause(outgoing->stream); /* it may close before the response arrives */
         link_send_hello(outgoing->peers, migration->stream, outgoing->member->id,
                         outgoing->session);
     }
@@ -110,14 +109,15 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
     struct hello_state hello_state = {.outgoing = outgoing};
     int status = link_input_feed(&outgoing->migration.input, (struct sr_bytes){data, size},
                                  on_frame, &hello_state, &(struct sr_err){0});
-    if (hello_state.is_accepted) { /* the two change places, so the old one is cancelled */
+    if (hello_state.is_accepted) { /* swap the streams, so that canceling closes the old one */
         outgoing->migration.stream = outgoing->stream;
         outgoing->stream = stream;
         sr_stream_redirect(stream, &outgoing_events);
-        sr_log(SR_LOG_INFO, "peer", "link renewed", "member=%s", outgoing->member->name);
+        sr_log(SR_LOG_INFO, "peer", "peer link migrated to a new connection", "member=%s",
+               outgoing->member->name);
         migration_cancel(outgoing);
     } else if (hello_state.has_response || status != SR_OK) {
-        abort_migration(outgoing, "the hello was refused");
+        abort_migration(outgoing, "the hello was rejected");
     }
 }
 
@@ -153,7 +153,7 @@ void migration_tick(struct outgoing *outgoing)
     unsigned ticks_max =
         migration->state == MIGRATION_HELLO_SENT ? HELLO_TICKS_MAX : DRAINING_TICKS_MAX;
     if (migration->state >= MIGRATION_DRAINING && ++migration->ticks >= ticks_max) {
-        abort_migration(outgoing, "no answer in time");
+        abort_migration(outgoing, "timed out waiting for a response");
     } else if (migration->backoff_ticks > 0 && tls_status != SR_TLS_CA_DROPPED) {
         migration->backoff_ticks--;
     } else if (migration->state == MIGRATION_NONE && tls_status != SR_TLS_GOOD) {

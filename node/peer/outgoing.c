@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The connection that we open to a member, and that we send on. Only the answer to our hello and
- * answers to our pings come back on it. Its states are drawn in peers_internal.h.
+ * Manages the connection that this node opens to a member and sends on. Only the hello response and
+ * pongs are received on it. peers_internal.h has the state diagram.
  */
 #include <string.h>
 #include <sys/random.h>
@@ -19,7 +19,7 @@ static uint64_t random_u64(void)
     return number;
 }
 
-/* Log a reason once, not again with each attempt. */
+/* Logs a failure only when its reason changes, not on every attempt. */
 static void report_problem(struct outgoing *outgoing, const struct sr_err *reason)
 {
     char text[REASON_MAX];
@@ -32,7 +32,8 @@ static void report_problem(struct outgoing *outgoing, const struct sr_err *reaso
         return;
     }
     memcpy(outgoing->reported, text, sizeof(text));
-    sr_log(SR_LOG_WARN, "peer", reason->status == SR_REJECTED ? "link refused" : "no link",
+    sr_log(SR_LOG_WARN, "peer",
+           reason->status == SR_REJECTED ? "peer connection rejected" : "peer link down",
            "member=%s direction=out reason=\"%s\"", outgoing->member->name, text);
 }
 
@@ -40,8 +41,8 @@ static void on_timer(uv_timer_t *timer);
 
 void outgoing_wait(struct outgoing *outgoing)
 {
-    /* A random time between half and all of the back-off, so that members that lost the same peer
-     * do not come back all at once. */
+    /* Wait between half and all of the backoff, so that members that lost the same peer do not
+     * reconnect simultaneously. */
     uint64_t delay_ms = outgoing->backoff_ms / 2 + random_u64() % (outgoing->backoff_ms / 2 + 1);
     outgoing->backoff_ms *= 2;
     if (outgoing->backoff_ms > BACKOFF_MAX_MS) {
@@ -58,7 +59,7 @@ void outgoing_retry_later(struct outgoing *outgoing, const struct sr_err *reason
     outgoing_wait(outgoing);
 }
 
-/* End the connection for a reason that the stream does not know. on_close does the rest. */
+/* Closes the connection for a reason that the stream is unaware of. on_close does the rest. */
 static void drop_link(struct outgoing *outgoing, const struct sr_err *reason)
 {
     sr_check(outgoing->stream != NULL && outgoing->state != OUTGOING_CLOSING);
@@ -104,8 +105,8 @@ void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns)
     outgoing->pings_outstanding++;
 }
 
-/* Whether the member says that we were removed. TLS has proved who it is; its answer must show that
- * it means us. */
+/* Whether the member reports that this node was removed. TLS has authenticated the member; the
+ * response must also match this cluster, node, and session. */
 static bool reports_removal(const struct outgoing *outgoing, const Strongroom__Hello *hello)
 {
     return hello->rejection_code == STRONGROOM__HELLO__REJECTION__REMOVED &&
@@ -118,7 +119,7 @@ bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_st
                              const Strongroom__Hello *hello, struct sr_err *err)
 {
     if (hello->rejection[0] != '\0') {
-        sr_err_set(err, SR_REJECTED, "the member says: %.200s", hello->rejection);
+        sr_err_set(err, SR_REJECTED, "rejected by the member: %.200s", hello->rejection);
         return false;
     }
     struct rejection rejection;
@@ -128,7 +129,7 @@ bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_st
         return false;
     }
     if (member != outgoing->member || hello->session != outgoing->session) {
-        sr_err_set(err, SR_REJECTED, "the answer is of another member or to another hello");
+        sr_err_set(err, SR_REJECTED, "hello response is from a different member or session");
         return false;
     }
     return true;
@@ -143,8 +144,9 @@ static void set_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
     uv_timer_stop(&outgoing->timer);
     sr_gauge_set(&outgoing->member->metrics.up, 1);
     link_record_hello(outgoing->peers, outgoing->member, hello);
-    sr_log(SR_LOG_INFO, "peer", "link up", "member=%s direction=out address=%s features=%u",
-           outgoing->member->name, sr_stream_peer_address(outgoing->stream), hello->feature_level);
+    sr_log(SR_LOG_INFO, "peer", "peer link up",
+           "member=%s direction=out address=%s feature_level=%u", outgoing->member->name,
+           sr_stream_peer_address(outgoing->stream), hello->feature_level);
     outgoing->peers->events.on_link(outgoing->peers->arg, outgoing->member->id, true);
     if (outgoing->state == OUTGOING_UP) {
         outgoing_ping(outgoing, sr_clock_monotonic_ns());
@@ -154,12 +156,12 @@ static void set_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
 static void handle_pong(struct outgoing *outgoing, const Strongroom__Pong *pong)
 {
     if (pong->sent_ns < outgoing->up_since_ns || pong->sent_ns > outgoing->ping_ns) {
-        return; /* it does not answer a ping of this connection */
+        return; /* not for a ping on this connection */
     }
     sr_histogram_observe(&outgoing->member->metrics.round_trip,
                          sr_clock_monotonic_ns() - pong->sent_ns);
     outgoing->pings_outstanding = 0;
-    /* Only now the link has proved to work. One that comes up and falls keeps its back-off. */
+    /* Only a pong shows that the link works; a flapping link keeps its backoff. */
     outgoing->backoff_ms = BACKOFF_MIN_MS;
     outgoing->reported[0] = '\0';
     if (pong->sent_ns == outgoing->ping_ns) {
@@ -192,7 +194,7 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
         handle_pong(outgoing, frame->envelope->pong);
     } else {
         struct sr_err err;
-        sr_err_set(&err, SR_INVALID, "a message of kind %d where none is expected", (int)kind);
+        sr_err_set(&err, SR_INVALID, "unexpected message type %d", (int)kind);
         drop_link(outgoing, &err);
     }
     return outgoing->state == OUTGOING_HELLO_SENT || outgoing->state == OUTGOING_UP;
@@ -279,7 +281,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     struct sr_err err;
-    sr_err_set(&err, SR_TIMEOUT, "no answer to the hello in time");
+    sr_err_set(&err, SR_TIMEOUT, "timed out waiting for the hello response");
     drop_link(outgoing, &err);
 }
 
@@ -304,14 +306,14 @@ void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns)
     if (outgoing->migration.state >= MIGRATION_DRAINING) {
         return;
     }
-    /* On a slow line with much to send, pongs come late. While its backlog shrinks, the link is
-     * alive. Without a backlog, sent bytes prove nothing: the kernel's buffer takes them for long
-     * after the other side is gone. */
+    /* Pongs are late on a slow, busy link, so a link whose backlog is being sent counts as alive.
+     * Without a backlog, sent bytes prove nothing: the kernel buffers them long after the peer is
+     * gone. */
     bool is_moving = outgoing->has_backlog_at_ping &&
                      sr_stream_sent(outgoing->stream) != outgoing->sent_bytes_at_ping;
     if (outgoing->pings_outstanding >= PINGS_OUTSTANDING_MAX && !is_moving) {
         struct sr_err err;
-        sr_err_set(&err, SR_TIMEOUT, "no answer to %u pings", outgoing->pings_outstanding);
+        sr_err_set(&err, SR_TIMEOUT, "no response to %u pings", outgoing->pings_outstanding);
         drop_link(outgoing, &err);
         return;
     }
@@ -355,7 +357,7 @@ void outgoing_close(struct outgoing *outgoing, bool abort)
         uv_close((uv_handle_t *)&outgoing->timer, on_timer_closed);
     }
     if (outgoing->state == OUTGOING_RESOLVING) {
-        uv_cancel((uv_req_t *)&outgoing->lookup); /* on_resolved comes in any case */
+        uv_cancel((uv_req_t *)&outgoing->lookup); /* on_resolved is called regardless */
     }
     if (outgoing->stream != NULL) {
         outgoing->state = OUTGOING_CLOSING;

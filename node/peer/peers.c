@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * All links of this node together: it opens and closes them, sends to them by member id, and has
- * the tick, which sends pings and ends links that went silent.
+ * Manages all of this node's links: opens and closes them, sends by member ID, and runs the tick
+ * that sends pings and closes idle links.
  */
 #include "node/peer/peers.h"
 
@@ -28,7 +28,7 @@ static int check_member(const struct sr_peers_options *options, size_t index, st
     for (size_t i = 0; i < index; i++) {
         if (options->members[i].id == member->id ||
             strcasecmp(options->members[i].name, member->name) == 0) {
-            return sr_err_set(err, SR_INVALID, "member %s: id and name must be its own",
+            return sr_err_set(err, SR_INVALID, "member %s: id and name must be unique",
                               member->name);
         }
     }
@@ -41,7 +41,7 @@ static int check_member(const struct sr_peers_options *options, size_t index, st
 static int check_options(const struct sr_peers_options *options, struct sr_err *err)
 {
     if (options->member_count > SR_MEMBERS_MAX) {
-        return sr_err_set(err, SR_INVALID, "%zu members, at most %d are allowed",
+        return sr_err_set(err, SR_INVALID, "%zu members exceed the limit of %d",
                           options->member_count, SR_MEMBERS_MAX);
     }
     bool has_self = false;

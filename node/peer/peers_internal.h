@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the files of the links share:
+ * Declares what the files of node/peer share:
  *
- *   peers.c         opens and closes all links, and has the tick
- *   members.c       who the other members are
- *   outgoing.c      the connection to a member: we send on it
- *   lookup.c        finds the address for that connection
- *   incoming.c      the connection from a member: we receive on it
- *   link.c          what both have: frames and hellos
- *   duplicate.c         two nodes that run as one member
+ *   peers.c         opens and closes all links, and runs the tick
+ *   members.c       the list of other members
+ *   outgoing.c      the connection to a member, used for sending
+ *   lookup.c        resolves the address for that connection
+ *   migration.c     moves that link to a new connection
+ *   incoming.c      the connection from a member, used for receiving
+ *   link.c          frames and hellos, for both directions
+ *   duplicate.c     detects two nodes that run as one member
  *   bulk_server.c   connections that leave the loop after their hello
  *
- * An outgoing link, one for each other member, for as long as it is one:
+ * There is one outgoing link for each other member:
  *
- *   WAITING ──► RESOLVING ──► CONNECTING ──► GREETING ──► UP
- *      ▲ back-off   │              │   hello sent │        │ answered
- *      └────────────┴──────────────┴──── ENDING ◄─┴────────┘
+ *   WAITING ──► RESOLVING ──► CONNECTING ──► HELLO_SENT ──► UP
+ *      ▲ backoff    │              │              │          │
+ *      └────────────┴──────────────┴─── CLOSING ◄─┴──────────┘
  *
- * An incoming link lives as long as its connection; member is set when its hello was accepted.
+ * An incoming link lives as long as its connection; member is set once its hello is accepted.
  */
 #ifndef SR_NODE_PEER_PEERS_INTERNAL_H
 #define SR_NODE_PEER_PEERS_INTERNAL_H
@@ -35,35 +36,35 @@
 #include "proto/limits.h"
 
 #define PING_INTERVAL_MS 1000
-/* A link is dead after this many pings without an answer, unless its backlog still shrinks. */
+/* A link is dead after this many pings without a pong, unless its backlog is still being sent. */
 #define PINGS_OUTSTANDING_MAX 5
-/* The other side pings each second. Its connection is dead after this time without a byte. */
+/* The peer pings every second, so a connection that is idle for this long is dead. */
 #define LINK_IDLE_TIMEOUT_NS ((uint64_t)10 * 1000 * 1000 * 1000)
-/* For connecting and TLS, and then for the hello and its answer. */
+/* Timeouts for connecting and the TLS handshake, and then for the hello exchange. */
 #define CONNECT_TIMEOUT_MS 3000
 #define HELLO_TIMEOUT_MS   3000
 #define BACKOFF_MIN_MS     50
 #define BACKOFF_MAX_MS     2000
 /* The largest frame before the hello is accepted. */
 #define HELLO_FRAME_BYTES_MAX 4096
-/* How many incoming connections may still owe their hello. Those from hosts of members (neighbours)
- * have places of their own, which strangers cannot take. */
+/* Limits on incoming connections that have not completed their hello. Members' hosts have separate
+ * slots, which unknown hosts cannot exhaust. */
 #define UNKNOWN_HOST_HANDSHAKES_MAX 128
 #define MEMBER_HOST_HANDSHAKES_MAX  32
-/* How long links may take, at the end, to send what is queued. */
+/* How long a closing link may take to send what is queued. */
 #define LINK_CLOSE_TIMEOUT_MS 500
 #define REASON_MAX            256
 
-/* Cuts a byte stream into frames. Whole frames are not copied. Only a frame that comes in several
- * reads is put together in partial. */
+/* Splits a byte stream into frames. Complete frames are not copied; only a frame that spans several
+ * reads is assembled in partial. */
 struct link_input {
     struct sr_buf partial;
     struct sr_arena arena;
     size_t frame_bytes_max;
-    bool has_more; /* during on_frame: more bytes have come behind the frame */
+    bool has_more; /* during on_frame: more bytes follow the frame */
 };
 
-/* False: take no more of this input, the link is ending. */
+/* Returns false to stop reading because the link is closing. */
 typedef bool link_frame_cb(void *arg, const struct sr_frame *frame);
 
 enum outgoing_state {
@@ -75,17 +76,17 @@ enum outgoing_state {
     OUTGOING_CLOSING
 };
 
-/* A link that is UP moves to a new connection: see migration.c. */
+/* Moves an UP link to a new connection: see migration.c. */
 struct migration {
     enum { MIGRATION_NONE, MIGRATION_CONNECTING, MIGRATION_DRAINING, MIGRATION_HELLO_SENT } state;
     struct sr_stream *stream;
     struct link_input input;
-    struct sr_buf held;     /* frames that wait, from DRAINING on */
-    unsigned ticks;         /* since they wait */
+    struct sr_buf held;     /* frames held from DRAINING on */
+    unsigned ticks;         /* since frames were first held */
     unsigned backoff_ticks; /* after a failure */
 };
 
-/* For how many ticks a link may stay after its CA was dropped: the time for a handover. */
+/* Ticks that a link may stay open after its CA is no longer trusted, to allow a migration. */
 #define DROPPED_CA_TICKS_MAX 3
 
 struct outgoing {
@@ -93,7 +94,7 @@ struct outgoing {
     struct member *member;
     enum outgoing_state state;
     bool is_moved;    /* RESOLVING an old address of the member */
-    uv_timer_t timer; /* WAITING: the next attempt; GREETING: checks whether it takes too long */
+    uv_timer_t timer; /* WAITING: the next attempt; HELLO_SENT: the timeout check */
     uint64_t hello_sent_ns;
     uv_getaddrinfo_t lookup;
     struct sr_stream *stream; /* from CONNECTING to on_close */
@@ -101,10 +102,10 @@ struct outgoing {
     uint64_t session;
     uint64_t backoff_ms;
     unsigned attempts;
-    struct sr_err problem;     /* why it is ENDING, when the stream itself does not know */
-    char reported[REASON_MAX]; /* the reason logged last; "" when the link has proved to work */
+    struct sr_err problem;     /* reason for CLOSING, if not from the stream */
+    char reported[REASON_MAX]; /* the last logged reason; "" once the link works */
     uint64_t up_since_ns;
-    uint64_t ping_ns; /* when the newest ping left */
+    uint64_t ping_ns; /* when the latest ping was sent */
     unsigned pings_outstanding;
     uint64_t sent_bytes_at_ping;
     bool has_backlog_at_ping;
@@ -112,32 +113,33 @@ struct outgoing {
     unsigned dropped_ca_ticks;
 };
 
-/* The processes that came as the same member: see duplicate.c. Each is known by the first half of
- * its sessions; 0: none. */
+/* The processes that connected as one member: see duplicate.c. Each is identified by the first half
+ * of its session IDs; 0: none. */
 struct duplicate {
     uint32_t process;  /* the last one that was accepted */
     uint32_t previous; /* the one before it */
-    uint32_t rejected; /* the one that came second while the first still ran */
+    uint32_t rejected; /* the one that connected while the first was still running */
 };
 
-/* Another member. When it is leaving, nobody finds it any more; it only waits for its handles. */
+/* Another member. Once it is leaving, lookups skip it, and it only waits for its handles to
+ * close. */
 struct member {
     struct member *next; /* in peers->members */
     uint64_t id;
     char *name;
     char *address;
-    /* The number of its data directory. It is from the cluster's record, or from the member's last
-     * hello when the record does not say it. 0: not known. */
+    /* The incarnation of its data directory, from the membership or else from its last hello. 0:
+     * unknown. */
     _Atomic uint64_t incarnation;
-    /* Where it was reached last, and where it came from: see sr_host_slot; SR_HOST_SLOTS: never. */
+    /* The host last dialed, and last connected from: see sr_host_slot; SR_HOST_SLOTS: none. */
     uint16_t host_reached;
     uint16_t host_seen;
     bool is_leaving;
-    size_t references;         /* the timer, the stream and the look-up of its outgoing link */
-    char rejected[REASON_MAX]; /* why its connection was refused last, as logged */
+    size_t references;         /* the timer, stream, and lookup of its outgoing link */
+    char rejected[REASON_MAX]; /* the last logged reason for rejecting its connection */
     struct sr_log_rate rejections;
     struct outgoing outgoing;
-    struct incoming *current; /* whose frames are delivered */
+    struct incoming *current; /* the connection whose frames are delivered */
     struct duplicate duplicate;
     struct sr_peer_metrics metrics;
 };
@@ -147,12 +149,11 @@ struct incoming {
     struct incoming *next; /* in peers->incoming */
     struct sr_stream *stream;
     struct link_input input;
-    struct member
-        *member;       /* NULL before the hello, and when the other side is no member any more */
-    uint64_t sequence; /* counts accepts: the larger, the newer */
+    struct member *member; /* NULL before the hello, and after the member is removed */
+    uint64_t sequence;     /* accept order: larger is newer */
     uint64_t accepted_ns;
     uint64_t last_receive_ns;
-    struct sr_handshake handshake; /* until its hello was accepted */
+    struct sr_handshake handshake; /* until its hello is accepted */
     bool is_member_host;           /* from the host of a member */
     bool is_closing;
     unsigned dropped_ca_ticks;
@@ -166,13 +167,13 @@ struct sr_peers {
     uint64_t incarnation;
     uint64_t *initial_incarnations;
     size_t initial_incarnation_count;
-    uint32_t process; /* drawn at the start: the first half of our sessions */
+    uint32_t process; /* random at startup: the first half of session IDs */
     struct sr_peer_events events;
     void *arg;
-    struct member *members; /* the others, also those that are leaving */
+    struct member *members; /* the other members, including leaving ones */
     uint64_t *removed;
     size_t removed_count;
-    pthread_mutex_t *metrics_mutex; /* apart, so that readers of a const struct can lock it */
+    pthread_mutex_t *metrics_mutex; /* a pointer, so that it can be locked through a const struct */
     struct incoming *incoming;
     struct sr_handshakes unknown_hosts;
     struct sr_handshakes member_hosts;
@@ -183,9 +184,9 @@ struct sr_peers {
     struct sr_tls *client_tls;
     struct sr_listener *listener;
     uv_timer_t tick;
-    size_t references; /* how many there still are of: the listener, members, incoming links */
+    size_t references; /* held by the listener, members, and incoming links */
     bool is_closing;
-    char unauthenticated_logged[REASON_MAX]; /* the last refusal of a stranger that was logged */
+    char unauthenticated_logged[REASON_MAX]; /* the last logged rejection reason */
     uint64_t unauthenticated_logged_ns;
     void (*done)(void *arg);
     void *done_arg;
@@ -195,9 +196,9 @@ struct sr_peers {
 void peers_unreference(struct sr_peers *peers);
 
 /* members.c */
-/* The other member with this id, or NULL. */
+/* Returns the other member with this ID, or NULL. */
 struct member *members_find(const struct sr_peers *peers, uint64_t id);
-/* Whether some other member is at @host (see sr_host_slot), as far as we know. */
+/* Whether another member is known to be at @host (see sr_host_slot). */
 bool members_has_host(const struct sr_peers *peers, uint16_t host);
 bool members_is_removed(const struct sr_peers *peers, uint64_t id);
 void members_unreference(struct member *member);
@@ -205,91 +206,92 @@ void members_unreference(struct member *member);
 /* link.c */
 void link_input_init(struct link_input *input);
 void link_input_close(struct link_input *input);
-/* Free the buffer if it is large and empty. */
+/* Frees the buffer if it is large and empty. */
 void link_input_trim(struct link_input *input);
-/* Call @on_frame for each whole frame. SR_INVALID or SR_LIMIT: a frame is malformed, close the
- * connection. */
+/* Calls @on_frame for each complete frame. SR_INVALID or SR_LIMIT: a frame is malformed, and the
+ * connection must be closed. */
 int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_cb *on_frame,
                     void *arg, struct sr_err *err);
-/* Why a connection is not wanted; NONE and "" when it is. */
+/* Why a connection is rejected; NONE and "" if it is accepted. */
 struct rejection {
     Strongroom__Hello__Rejection code;
-    char text[REASON_MAX]; /* may be told to the other side */
+    char text[REASON_MAX]; /* may be sent to the peer */
 };
 void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));
-/* Send our hello to @target, or our answer to the hello @request. */
+/* These send a hello to @target, and a response to the hello @request. */
 void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uint64_t target,
                      uint64_t session);
 void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
                         const Strongroom__Hello *request, const struct rejection *rejection);
-/* Send the response that events.respond makes to @request. */
+/* Sends the response that events.respond produces for @request. */
 void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
                          const Strongroom__Hello *request);
-/* Set the fields that every answer to @request has. */
+/* Sets the fields common to all responses to @request. */
 void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *response,
                         const Strongroom__Hello *request);
-/* Whether we understand the format of what will follow @hello. Clears or fills @rejection. */
+/* Whether the protocol format in @hello is supported. Clears or fills @rejection. */
 bool link_check_format(const Strongroom__Hello *hello, struct rejection *rejection);
-/* Remember what the accepted @hello says about @member. */
+/* Records the attributes of @member from its accepted @hello. */
 void link_record_hello(const struct sr_peers *peers, struct member *member,
                        const Strongroom__Hello *hello);
-/* Check that @hello, which came on @stream, is from a member of this cluster and meant for us.
- * Returns the member, or NULL with @rejection. */
+/* Checks that @hello, received on @stream, is from a member of this cluster and is addressed to
+ * this node. Returns the member, or NULL with @rejection. */
 struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__Hello *hello,
                                 const struct sr_stream *stream, struct rejection *rejection);
-/* Copy @text so that it is one line and can stand in double quotes. */
+/* Copies @text, sanitized so that it is one line that can be put in double quotes. */
 void link_copy_printable(char *out, size_t size, const char *text);
 
 /* duplicate.c */
-/* Whether to refuse @hello, which came from @address, because another node runs as @member, too. */
+/* Whether to reject @hello from @address because another node is also running as @member. */
 bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, const char *address,
                       struct rejection *rejection);
 
 /* bulk_server.c */
-/* Whether enough connections for @purpose are served already, in all or for the certificate of
+/* Whether the limit on connections for @purpose is reached, in total or for the certificate of
  * @stream. */
 bool bulk_is_busy(struct sr_peers *peers, const struct sr_stream *stream,
                   Strongroom__Hello__Purpose purpose);
-/* Take @stream, whose @hello was accepted, off the loop and serve it on a thread; its on_close
- * follows. False when more than the hello has come: then nothing changes. */
+/* Detaches @stream, whose @hello was accepted, from the loop and serves it on a thread; its
+ * on_close follows. Returns false, changing nothing, if data followed the hello. */
 bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongroom__Hello *hello);
-/* Join the threads that are done; wait for them when @all. */
+/* Joins the finished threads or, with @all, waits for all of them. */
 void bulk_reap(struct sr_peers *peers, bool all);
 
 /* migration.c */
-/* Begin one if the certificates call for it, or end one that takes too long. */
+/* Starts a migration if the certificates require one, or aborts one that has timed out. */
 void migration_tick(struct outgoing *outgoing);
-/* The newest ping was answered. */
+/* Called when the pong for the latest ping arrives. */
 void migration_drained(struct outgoing *outgoing);
-/* Stay with the old connection, which gets the frames that wait. Fine if there is no handover. */
+/* Keeps the old connection, and sends the held frames on it. Does nothing without a migration. */
 void migration_cancel(struct outgoing *outgoing);
-/* Call it once a tick. Whether @stream has to end for its certificate; @ticks counts for that. */
+/* Whether @stream must be closed because of its certificate. Call once per tick; @ticks is the
+ * counter for this stream. */
 bool migration_is_overdue(struct sr_stream *stream, unsigned *ticks);
 
 /* outgoing.c */
 extern const struct sr_stream_events outgoing_events;
 void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns);
-/* Whether @hello, which came on @stream, accepts ours. */
+/* Whether @hello, received on @stream, accepts this node's hello. */
 bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_stream *stream,
                              const Strongroom__Hello *hello, struct sr_err *err);
 void outgoing_init(struct outgoing *outgoing, struct sr_peers *peers, struct member *member);
 void outgoing_start(struct outgoing *outgoing);
-/* The member's address has changed. */
+/* Reconnects after the member's address has changed. */
 void outgoing_move(struct outgoing *outgoing);
-/* The member has just shown that it runs: connect now, not after the back-off. */
+/* Connects without waiting for the backoff, because the member is known to be running. */
 void outgoing_connect_now(struct outgoing *outgoing);
 void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns);
 void outgoing_close(struct outgoing *outgoing, bool abort);
-/* Make the next attempt after a pause. */
+/* Schedules the next attempt after the backoff. */
 void outgoing_wait(struct outgoing *outgoing);
-/* The same, and log @reason if it is new. */
+/* The same, and logs @reason if it is new. */
 void outgoing_retry_later(struct outgoing *outgoing, const struct sr_err *reason);
-/* Connect to @address, or retry later. */
+/* Connects to @address, or retries later. */
 void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address);
 
 /* lookup.c */
-/* Look up the member's host, and then connect or retry later. */
+/* Resolves the member's host, and then connects or retries later. */
 void outgoing_resolve(struct outgoing *outgoing);
 
 /* incoming.c */

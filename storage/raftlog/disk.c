@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writing, syncing and deleting files for the log, and what a failure means. After a failed write
- * or sync nobody knows what is on the disk. Trying again proves nothing, as the kernel forgets the
- * pages that it could not write. So the log closes for good. Only a write that finds no space
- * leaves it open.
+ * Writes, syncs, and deletes the log's files, and handles failures. After a failed write or sync,
+ * the content on disk is unknown, and a retry proves nothing, because the kernel discards the pages
+ * that it could not write. The log therefore fails permanently. The only exception is a write that
+ * runs out of space.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@ static int real_write(void *arg, int fd, const void *data, size_t size, uint64_t
 {
     (void)arg;
     int result = sr_file_pwrite(fd, data, size, offset);
-    /* A disk with larger sectors than ours refuses direct writes. The page cache takes them. */
+    /* A disk with larger sectors rejects direct writes, so fall back to buffered I/O. */
     if (result == -EINVAL && fcntl(fd, F_SETFL, 0) == 0) {
         result = sr_file_pwrite(fd, data, size, offset);
     }
@@ -64,8 +64,7 @@ uint8_t *sr_raftlog_aligned(struct sr_buf *buf, size_t size)
 
 bool sr_raftlog_is_zero(const uint8_t *data, size_t size)
 {
-    /* All bytes are zero if the first one is and each equals the next. memcmp compares whole
-     * words. */
+    /* All bytes are zero if the first is and each equals the next. memcmp compares entire words. */
     return size == 0 || (data[0] == 0 && memcmp(data, data + 1, size - 1) == 0);
 }
 
@@ -102,7 +101,7 @@ int sr_raftlog_fail(struct sr_raftlog *log, struct sr_err *err)
 int sr_raftlog_usable(const struct sr_raftlog *log, struct sr_err *err)
 {
     if (atomic_load(&log->failed)) {
-        return sr_err_set(err, SR_IO, "the log has failed before and stays closed: %s",
+        return sr_err_set(err, SR_IO, "the Raft log is closed after an earlier failure: %s",
                           log->reason);
     }
     return SR_OK;
@@ -128,7 +127,7 @@ int sr_raftlog_sync_file(struct sr_raftlog *log, int fd, const char *what, struc
     if (result == 0) {
         return SR_OK;
     }
-    /* Lack of space is fatal here too: data that was already written may be lost. */
+    /* Here a full disk is fatal too: data that was already written may be lost. */
     sr_err_errno(err, SR_IO, -result, "sync %s", what);
     return sr_raftlog_fail(log, err);
 }

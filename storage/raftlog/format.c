@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The formats of the log: preambles, segment headers and frames. These functions turn structs into
- * bytes and back, and never touch a file.
+ * Encodes and decodes the log's preambles, segment headers, and frames. Performs no file I/O.
  */
 #include <string.h>
 
@@ -20,8 +19,7 @@
 
 /* ---- Preambles ---- */
 
-/* A few bytes that show whether the data key is the right one. Without them, a wrong key would look
- * like damage. */
+/* Derives a check value for the data key, so that a wrong key is not reported as corruption. */
 static int key_check(const struct sr_raftlog_identity *identity, uint32_t data_key_id,
                      uint8_t out[KEY_CHECK_BYTES], struct sr_err *err)
 {
@@ -85,7 +83,7 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
     uint8_t check[KEY_CHECK_BYTES];
 
     if (memcmp(in, magic, 8) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "not what the file's name says");
+        return sr_err_set(err, SR_CORRUPT, "wrong magic number for this file");
     }
     if (version != VERSION || incompatible != 0) {
         return sr_err_set(err, SR_FORMAT,
@@ -98,14 +96,15 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
     }
     int status = key_check(identity, data_key_id, check, err);
     if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, SR_KEY, "sealed under data key %u, which the keyring lacks",
+        return sr_err_set(err, SR_KEY, "encrypted with data key %u, which is not in the keyring",
                           data_key_id);
     }
     if (status != SR_OK) {
         return status;
     }
     if (memcmp(check, in + 40, KEY_CHECK_BYTES) != 0) {
-        return sr_err_set(err, SR_KEY, "sealed under another data key %u than the keyring's",
+        return sr_err_set(err, SR_KEY,
+                          "encrypted with a data key %u that differs from the keyring's",
                           data_key_id);
     }
     return epoch_aead(identity, data_key_id, in + SALT_AT, ret, err);
@@ -128,7 +127,7 @@ int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
     sr_put_u64(at + 24, header->prev_end);
     memcpy(at + 32, header->prev_tag, SR_AEAD_TAG_BYTES);
     uint64_t counter = sr_aead_next_counter(aead);
-    sr_check(counter == 0); /* opening relies on it */
+    sr_check(counter == 0); /* decryption relies on this */
     int status = sr_aead_encrypt(aead, SR_DOMAIN_FRAME, counter, out, SEGMENT_TAG_AT, "", 0,
                                  out + SEGMENT_TAG_AT, err);
     memcpy(header->tag, out + SEGMENT_TAG_AT, SR_AEAD_TAG_BYTES);
@@ -179,7 +178,7 @@ size_t sr_raftlog_body_bytes(size_t entries)
            SR_AEAD_TAG_BYTES - END_MARKER_BYTES;
 }
 
-/* Build the additional authenticated data: @size bytes of the header, and its place. */
+/* Builds the additional authenticated data: @size bytes of the header, and its position. */
 static size_t frame_aad(const uint8_t *header, size_t size, struct sr_raftlog_frame_pos position,
                         uint8_t out[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES])
 {
@@ -243,7 +242,7 @@ int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_fram
     uint64_t counter = sr_get_u64(in + 32);
 
     if (sr_get_u32(in) != SR_RAFTLOG_FRAME_MAGIC) {
-        return sr_err_set(err, SR_CORRUPT, "no frame begins here");
+        return sr_err_set(err, SR_CORRUPT, "invalid frame magic number");
     }
     size_t size = frame_aad(in, MAC_AT, position, aad);
     int status =
@@ -276,7 +275,7 @@ int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
 
     if (!sr_raftlog_is_zero(bytes + used, total - END_MARKER_BYTES - used) ||
         sr_get_u32(bytes + total - END_MARKER_BYTES) != END_MARKER) {
-        return sr_err_set(err, SR_CORRUPT, "the end of the frame is damaged");
+        return sr_err_set(err, SR_CORRUPT, "corrupt frame trailer");
     }
     memcpy(ret_tag, ciphertext + frame->body, SR_AEAD_TAG_BYTES);
     size_t size = frame_aad(bytes, SR_RAFTLOG_FRAME_HEADER, position, aad);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The index in memory: it finds the frame that holds an entry. It keeps one small record for each
- * frame, as long as the frame's segment exists.
+ * Maintains the in-memory index from entries to frames. It keeps one small record per frame for as
+ * long as the frame's segment exists.
  */
 #include <string.h>
 
@@ -57,7 +57,7 @@ static uint64_t ref_last(const struct sr_raftlog_ref *ref)
     return ref->first_index + ref->count - 1;
 }
 
-/* Entries from @entry on are void. */
+/* Removes the entries from @entry onward. */
 static void truncate_from(struct sr_raftlog_index *index, uint64_t entry)
 {
     for (size_t s = index->count; s-- > 0;) {
@@ -125,8 +125,7 @@ void sr_raftlog_index_fill(struct sr_raftlog_index *index, size_t position,
     read->count = 0;
 }
 
-/* The last frame of @segment that begins at or before @entry. The caller knows that there is
- * one. */
+/* Returns the last frame of @segment that starts at or before @entry, which must exist. */
 static const struct sr_raftlog_ref *search(const struct sr_raftlog_segment *segment, uint64_t entry)
 {
     size_t low = 0;

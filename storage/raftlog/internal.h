@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Shared by the files of the Raft log. The files on disk, byte by byte (all integers are
- * big-endian):
+ * Declares what the files of the Raft log share. The on-disk formats, with sizes in bytes and all
+ * integers big-endian:
  *
  *   preamble   magic 8, version 4, compatible flags 4, incompatible flags 4, data key id 4,
  *              cluster 8, member 8, key check 8, salt 32
  *   segment    sector 0: preamble, number 8, index of the next entry 8, file size 8, end of the
  *              predecessor 8, chain value of the predecessor 16; its tag in the last 16 bytes
  *   frame      magic 4, flags 4, body size 4, entry count 4, first index 8, truncate-from 8,
- *              counter 8, chain value before 16, tag of all these 16; sealed body and tag; zeros;
- *              end mark 4. Whole sectors, and none of them all zeros.
+ *              counter 8, previous chain value 16, tag of all these 16; encrypted body and tag;
+ *              zeros; end marker 4. A multiple of the sector size, with no all-zero sector.
  *   body       for each entry: term 8, type 4, size 4, data; then zeros, to hide their size
- *   vote       two slots of a sector: preamble, sequence 8, counter 8, sealed {term, voted for,
+ *   vote       two slots of a sector: preamble, sequence 8, counter 8, encrypted {term, voted for,
  *              newest segment, oldest segment, rollback finding: member, term, index} and
  *              tag, zeros
- *   manifest   preamble, size 8, sealed data and tag
+ *   manifest   preamble, size 8, encrypted data and tag
  *
- * The chain value is the tag of the last frame, or of the segment header before the first frame.
- * Each frame and each segment header repeats the value before it, which links them all.
+ * The chain value is the tag of the last frame or, before the first frame, of the segment header.
+ * Each frame and segment header includes the previous chain value, which links them all.
  *
- * Locks are taken in this order: release, prepare, vote, index. The locks of the reader and of the
- * manifest are taken alone. Append, truncate, sync and reset belong to one thread.
+ * Lock order: release, prepare, vote, index. The reader and manifest locks are not nested with
+ * others. Append, truncate, sync, and reset must be called from one thread.
  */
 #ifndef SR_STORAGE_RAFTLOG_INTERNAL_H
 #define SR_STORAGE_RAFTLOG_INTERNAL_H
@@ -33,7 +33,7 @@
 #include "storage/raftlog/raftlog.h"
 
 #define SR_RAFTLOG_SECTOR         512
-#define SR_RAFTLOG_ALIGN          4096 /* of memory that is written directly */
+#define SR_RAFTLOG_ALIGN          4096 /* of buffers for direct I/O */
 #define SR_RAFTLOG_PREAMBLE_BYTES 80
 #define SR_RAFTLOG_FRAME_HEADER   72
 #define SR_RAFTLOG_FRAME_MAGIC    UINT32_C(0x53524652)
@@ -55,13 +55,13 @@ struct sr_raftlog_identity {
     uint64_t member_id;
 };
 
-/* Start an epoch: draw a salt, write the preamble to @out, and return the epoch's sealer. */
+/* Starts an epoch: generates a salt, writes the preamble to @out, and returns its AEAD context. */
 int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char *magic,
                          uint8_t out[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_aead **ret,
                          struct sr_err *err);
-/* The id of the data key that @preamble names. */
+/* Returns the ID of the data key in @preamble. */
 uint32_t sr_raftlog_epoch_key(const uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES]);
-/* The sealer for a preamble that was read from disk. SR_CORRUPT, SR_FORMAT, SR_KEY. */
+/* Creates the AEAD context for a preamble read from disk. SR_CORRUPT, SR_FORMAT, SR_KEY. */
 int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char *magic,
                           const uint8_t in[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_aead **ret,
                           struct sr_err *err);
@@ -73,7 +73,7 @@ struct sr_raftlog_segment_header {
     uint64_t size; /* of the file */
     uint64_t prev_end;
     uint8_t prev_tag[SR_AEAD_TAG_BYTES];
-    uint8_t tag[SR_AEAD_TAG_BYTES]; /* filled by seal and open */
+    uint8_t tag[SR_AEAD_TAG_BYTES]; /* set by encrypt and decrypt */
 };
 
 int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
@@ -88,36 +88,36 @@ struct sr_raftlog_frame {
     uint32_t body;  /* bytes */
     uint32_t count; /* of entries */
     uint64_t first_index;
-    uint64_t truncate_from; /* 0: nothing is void */
+    uint64_t truncate_from; /* 0: no truncation */
     uint64_t counter;
     uint8_t prev_tag[SR_AEAD_TAG_BYTES];
 };
 
-/* Where a frame is. The frame's authentication covers this. */
+/* A frame's position, which its authentication tags cover. */
 struct sr_raftlog_frame_pos {
     uint64_t number;
     uint64_t offset;
 };
 
 size_t sr_raftlog_frame_bytes(size_t body);
-/* The size of the body for @entries bytes of entries: padded to a size class, and then to the end
+/* Returns the body size for @entries bytes of entries: padded to a size class, and then to the end
  * of the frame's last sector. */
 size_t sr_raftlog_body_bytes(size_t entries);
-/* Pad @entries to frame->body bytes and encrypt them to @out, which takes sr_raftlog_frame_bytes.
- * Uses two counter values. @ret_tag gets the new chain value. */
+/* Pads @entries to frame->body bytes and encrypts them to @out, which must hold
+ * sr_raftlog_frame_bytes. Uses two counter values. @ret_tag receives the new chain value. */
 int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                              struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
                              uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
-/* Check only the header, which is in the first sector of a frame. */
+/* Verifies only the header, which is in the first sector of a frame. */
 int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                                     const uint8_t *in, struct sr_raftlog_frame *ret,
                                     struct sr_err *err);
-/* Check and decrypt the rest of a frame in place. The body then starts at
+/* Verifies and decrypts the rest of a frame in place. The body then starts at
  * SR_RAFTLOG_FRAME_HEADER. */
 int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                              const struct sr_raftlog_frame *frame, uint8_t *bytes,
                              uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
-/* Read the next entry of a body. At the end of the body it marks the reader as failed. */
+/* Reads the next entry of a body. Past the end of the body, sets reader->failed. */
 struct sr_raftlog_entry sr_raftlog_entry_read(struct sr_reader *reader);
 
 bool sr_raftlog_is_zero(const uint8_t *data, size_t size);
@@ -156,19 +156,19 @@ struct sr_raftlog_segment *sr_raftlog_index_add_segment(struct sr_raftlog_index 
                                                         uint64_t number, uint64_t size,
                                                         const uint8_t *preamble);
 void sr_raftlog_index_drop_segments(struct sr_raftlog_index *index, size_t count);
-/* Add a frame of the newest segment. Its truncation takes effect first, then its entries. */
+/* Adds a frame of the newest segment: applies its truncation first, then its entries. */
 void sr_raftlog_index_add_frame(struct sr_raftlog_index *index,
                                 const struct sr_raftlog_frame *frame, uint64_t offset);
-/* Replace the estimate for the segment at @position by the frames of @read, an index of that
- * segment alone, which loses them. No later segment may be unread. */
+/* Replaces the estimate for the segment at @position with the frames moved out of @read, an index
+ * of only that segment. No later segment may be unread. */
 void sr_raftlog_index_fill(struct sr_raftlog_index *index, size_t position,
                            struct sr_raftlog_index *read);
 uint64_t sr_raftlog_index_first(const struct sr_raftlog_index *index);
-/* The frame that holds @entry; NULL if there is none. */
+/* Returns the frame that holds @entry, or NULL. */
 const struct sr_raftlog_ref *sr_raftlog_index_find(const struct sr_raftlog_index *index,
                                                    uint64_t entry,
                                                    const struct sr_raftlog_segment **ret_segment);
-/* How many of the oldest segments hold no entry above @entry. The newest segment never counts. */
+/* Counts the oldest segments that hold no entry above @entry, excluding the newest segment. */
 size_t sr_raftlog_index_releasable(const struct sr_raftlog_index *index, uint64_t entry);
 
 /* ---- The log ---- */
@@ -177,16 +177,16 @@ struct sr_raftlog_vote {
     uint64_t sequence;
     uint64_t term;
     uint64_t voted_for;
-    uint64_t newest; /* newest segment; 0: there never was one */
+    uint64_t newest; /* newest segment; 0: none was ever created */
     uint64_t oldest;
     struct sr_rollback_finding finding;
 };
 
-/* The segment that new frames go to. */
+/* The segment that receives new frames. */
 struct sr_raftlog_writer {
     uint64_t number;
     uint64_t size;
-    uint64_t end; /* where the next frame goes */
+    uint64_t end; /* offset of the next frame */
     uint32_t data_key_id;
     int fd;
     struct sr_aead *aead;
@@ -208,16 +208,16 @@ struct sr_raftlog_pending {
 struct sr_raftlog_reader {
     pthread_mutex_t mutex;
     int fd;
-    uint64_t number; /* segment that fd and sealer belong to; 0: none */
+    uint64_t number; /* segment that fd and aead belong to; 0: none */
     struct sr_aead *aead;
-    uint64_t offset; /* where the frame in bytes is; 0: none */
+    uint64_t offset; /* of the frame in bytes; 0: none */
     struct sr_raftlog_frame frame;
     struct sr_buf bytes;
     uint64_t at_index; /* index of the entry that starts at at_offset in the body */
     size_t at_offset;
 };
 
-/* The text of the first failure. Later calls on the failed log repeat it. */
+/* Size of the first failure's message, which later calls on the failed log repeat. */
 #define SR_RAFTLOG_REASON_BYTES 160
 
 struct sr_raftlog {
@@ -233,7 +233,7 @@ struct sr_raftlog {
     char reason[SR_RAFTLOG_REASON_BYTES];
     atomic_uint_fast64_t durable_term; /* as vote.term, for the thread that appends */
     atomic_uint_fast64_t disk_bytes;
-    _Atomic uint64_t sync_since_ns; /* this and the next: when a write began; 0: none runs */
+    _Atomic uint64_t sync_since_ns; /* this and the next: start of the current write; 0: none */
     _Atomic uint64_t vote_since_ns;
     struct sr_raftlog_metrics metrics;
 
@@ -252,11 +252,10 @@ struct sr_raftlog {
 
     pthread_mutex_t prepare_mutex;
     atomic_uint_fast64_t prepared_number; /* 0: none */
-    atomic_uint_fast64_t cut_number;      /* this segment is to end early */
+    atomic_uint_fast64_t cut_number;      /* this segment is to be closed early */
     uint64_t prepared_size;
     int prepared_fd;
-    atomic_bool
-        is_prepare_throttled; /* nobody waits for the segment, or for the thread that makes it */
+    atomic_bool is_prepare_throttled; /* nothing is waiting for the segment or its thread */
 
     pthread_mutex_t release_mutex;
     pthread_mutex_t metadata_mutex;
@@ -269,55 +268,56 @@ void sr_raftlog_unlock(pthread_mutex_t *mutex);
 
 /* ---- Disk: storage/raftlog/disk.c ---- */
 
-/* Write to @fd past the page cache, if that is wanted and the file system can. */
+/* Enables direct I/O on @fd, if it is configured and the file system supports it. */
 void sr_raftlog_make_direct(const struct sr_raftlog *log, int fd);
-/* Room for @size bytes in @buf, aligned for a direct write. What @buf held is gone. */
+/* Returns @size bytes in @buf, aligned for direct I/O. Discards the previous content. */
 uint8_t *sr_raftlog_aligned(struct sr_buf *buf, size_t size);
-/* These functions also update the metrics. Any failure closes the log for good, except a write that
- * finds no space. */
+/* These also update the metrics. Any error fails the log permanently, except a write that runs out
+ * of space. */
 int sr_raftlog_write_file(struct sr_raftlog *log, int fd, const void *data, size_t size,
                           uint64_t offset, const char *what, struct sr_err *err);
 int sr_raftlog_sync_file(struct sr_raftlog *log, int fd, const char *what, struct sr_err *err);
 int sr_raftlog_unlink(struct sr_raftlog *log, const char *name, struct sr_err *err);
-/* Close the log for good, as its disk cannot be trusted. Returns SR_IO; the text of @err stays. */
+/* Fails the log permanently, because its disk cannot be trusted. Returns SR_IO, and keeps the text
+ * of @err. */
 int sr_raftlog_fail(struct sr_raftlog *log, struct sr_err *err);
-/* SR_IO when the log has failed before. */
+/* Returns SR_IO if the log has already failed. */
 int sr_raftlog_usable(const struct sr_raftlog *log, struct sr_err *err);
 
 /* ---- Reading: storage/raftlog/read.c ---- */
 
 void sr_raftlog_reader_init(struct sr_raftlog_reader *reader);
-/* Drop the open segment, its key and the decrypted frame. */
+/* Closes the open segment, and discards its key and the decrypted frame. */
 void sr_raftlog_reader_reset(struct sr_raftlog_reader *reader);
 void sr_raftlog_reader_close(struct sr_raftlog_reader *reader);
 
 /* ---- Segments: storage/raftlog/segment.c ---- */
 
-/* Create segment @number with @size zeros. The file and its name are synced. */
+/* Creates segment @number with @size zeros, and syncs the file and its directory. */
 int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t size, int *ret_fd,
                               struct sr_err *err);
-/* Start writing to segment @number in the file @fd, which this function takes over. It updates the
- * header, the vote file, the index and the writer. @fresh: all earlier segments are void. */
+/* Starts writing to segment @number, taking ownership of @fd. Updates the header, the vote file,
+ * the index, and the writer. @fresh: all earlier segments are discarded. */
 int sr_raftlog_segment_start(struct sr_raftlog *log, uint64_t number, uint64_t size, int fd,
                              bool fresh, struct sr_err *err);
-/* Whether the next frame goes to a new segment, even if it fits into this one. */
+/* Whether the next frame goes to a new segment, even if it fits in this one. */
 bool sr_raftlog_segment_ends_early(struct sr_raftlog *log);
-/* Continue in the next segment, which gets room for a frame of @bytes. */
+/* Switches to the next segment, which has space for at least a frame of @bytes. */
 int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, struct sr_err *err);
 
 /* ---- Vote: storage/raftlog/vote.c ---- */
 
-/* Read the vote file into log->vote. @ret_found says whether the file exists. */
+/* Reads the vote file into log->vote. @ret_found: whether the file exists. */
 int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err *err);
 int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err);
-/* Start an epoch for the votes that this process writes. */
+/* Starts an epoch for the votes that this process writes. */
 int sr_raftlog_vote_start(struct sr_raftlog *log, struct sr_err *err);
-/* Write log->vote to the next slot and sync it. The caller holds the vote mutex. */
+/* Writes log->vote to the next slot and syncs it. The caller holds the vote mutex. */
 int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err);
 
-/* Check that the file named "vote" is the open one, and has at least @sequence. */
+/* Checks that the file named "vote" is the open one, and has at least @sequence. */
 int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_err *err);
-/* Write both slots under the active data key. */
+/* Rewrites both slots with the active data key. */
 int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err);
 
 /* ---- Recovery: storage/raftlog/scan.c, storage/raftlog/open.c ---- */
@@ -332,25 +332,26 @@ struct sr_raftlog_scan {
     uint64_t term_max; /* of all entries */
 };
 
-/* Read segment @number, check it up to @end, and add its frames to @index. For the newest
- * segment @end is 0: it is checked up to its last complete frame. */
+/* Reads segment @number, verifies it up to @end, and adds its frames to @index. For the newest
+ * segment @end is 0, and it is verified up to its last complete frame. */
 int sr_raftlog_scan_segment(struct sr_raftlog *log, struct sr_raftlog_index *index, uint64_t number,
                             uint64_t end, struct sr_raftlog_scan *ret, struct sr_err *err);
-/* Read only the header of segment @number. */
+/* Reads only the header of segment @number. */
 int sr_raftlog_scan_header(struct sr_raftlog *log, uint64_t number,
                            struct sr_raftlog_segment_header *ret, struct sr_err *err);
-/* Check that segment @number was prepared but never used. */
+/* Checks that segment @number was prepared but never used. */
 int sr_raftlog_scan_unused(struct sr_raftlog *log, uint64_t number, struct sr_err *err);
 
 /* ---- Segments that have a successor: storage/raftlog/old_segments.c ---- */
 
-/* Check segment @number up to the end that its successor gives, and add its frames to @index. */
+/* Verifies segment @number up to the end recorded in its successor, and adds its frames to
+ * @index. */
 int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, uint64_t number,
                         struct sr_raftlog_scan *ret, struct sr_err *err);
-/* At open: add segment @number to the index as unread. Of @ret only header and size are set. */
+/* At open: adds segment @number to the index as unread. Sets only header and size in @ret. */
 int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftlog_scan *ret,
                         struct sr_err *err);
-/* Read unread segments until the index knows for sure where @entry is. Any thread. */
+/* Reads unread segments until the position of @entry in the index is exact. Any thread. */
 int sr_raftlog_old_load(struct sr_raftlog *log, uint64_t entry, struct sr_err *err);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists the log's directory, and recognizes its files by their names. It opens none of them.
+ * Lists the log's directory, and classifies its files by name without opening them.
  */
 #include "storage/raftlog/listing.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The snapshot metadata, in the file `manifest`. Each write replaces the whole file and starts a
- * new epoch.
+ * Stores the snapshot metadata in the file `manifest`. Each write replaces the entire file and
+ * starts a new epoch.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,8 +16,7 @@
 #define NAME         "manifest"
 #define TEMPORARY    "manifest.tmp"
 #define HEADER_BYTES (SR_RAFTLOG_PREAMBLE_BYTES + 8)
-/* The file holds a configuration and a few numbers. A larger one was not written by this
- * program. */
+/* The file holds a configuration and a few numbers, so a larger one is invalid. */
 #define DATA_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
 static int pack(struct sr_raftlog *log, const void *data, size_t size, struct sr_buf *ret_file,
@@ -69,7 +68,7 @@ int sr_raftlog_put_metadata(struct sr_raftlog *log, const void *data, size_t siz
         return status;
     }
     if (size > DATA_BYTES_MAX) {
-        return sr_err_set(err, SR_LIMIT, "manifest of %zu bytes", size);
+        return sr_err_set(err, SR_LIMIT, "manifest of %zu bytes is too large", size);
     }
     sr_raftlog_lock(&log->metadata_mutex);
     status = pack(log, data, size, &file, err);
@@ -93,7 +92,8 @@ static int read_file(struct sr_raftlog *log, struct sr_buf *ret_file, struct sr_
         status = sr_err_errno(err, SR_IO, errno, NAME);
     } else if (stat.st_size < (off_t)(HEADER_BYTES + SR_AEAD_TAG_BYTES) ||
                stat.st_size > (off_t)(HEADER_BYTES + DATA_BYTES_MAX + SR_AEAD_TAG_BYTES)) {
-        status = sr_err_set(err, SR_CORRUPT, NAME ": %lld bytes", (long long)stat.st_size);
+        status = sr_err_set(err, SR_CORRUPT, NAME ": invalid size of %lld bytes",
+                            (long long)stat.st_size);
     } else {
         size_t size = (size_t)stat.st_size;
         int64_t got = sr_file_pread(fd, sr_buf_extend(ret_file, size), size, 0);
@@ -126,7 +126,7 @@ int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, str
     }
     size = file.size - HEADER_BYTES - SR_AEAD_TAG_BYTES;
     if (sr_get_u64(file.data + SR_RAFTLOG_PREAMBLE_BYTES) != size) {
-        status = sr_err_set(err, SR_CORRUPT, NAME ": cut to %zu bytes", file.size);
+        status = sr_err_set(err, SR_CORRUPT, NAME ": truncated to %zu bytes", file.size);
         goto out;
     }
     status = sr_aead_decrypt(aead, SR_DOMAIN_MANIFEST, 0, file.data, HEADER_BYTES,

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Segments that have a successor, and so never change again. The open may leave them unread. The
- * index then has an estimate from their headers: each holds the entries from its own first one to
- * that of its successor.
+ * Reads segments that have a successor, and are therefore immutable. Opening the log may leave them
+ * unread. The index then has an estimate from their headers: each holds the entries from its own
+ * first index to that of its successor.
  *
- * That is wrong where a frame has made entries of an earlier segment void and replaced them. So:
- *   1. An entry is never in an earlier segment than the estimate says: none is released too soon.
+ * The estimate is wrong where a frame has truncated and replaced entries of an earlier segment,
+ * with these consequences:
+ *   1. An entry is never in an earlier segment than estimated, so none is released too soon.
  *   2. An entry is read only when neither its segment nor any later one is unread.
- *   3. The log may turn out to begin earlier than the open said, with entries that were released.
+ *   3. The log may prove to start earlier than reported at open, with entries that were released.
  *
- * No lock is held while a file is read. A segment that was released meanwhile is no error.
+ * No lock is held while a file is read. A segment that is released in the meantime is not an error.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -33,7 +34,7 @@ static int read_successor(struct sr_raftlog *log, uint64_t number,
     int status = in_segment(sr_raftlog_scan_header(log, number + 1, ret, err), number + 1, err);
 
     if (status == SR_OK && ret->prev_end < SR_RAFTLOG_SECTOR) {
-        return sr_err_set(err, SR_CORRUPT, "segment %llu does not continue one",
+        return sr_err_set(err, SR_CORRUPT, "segment %llu has no predecessor in its header",
                           (unsigned long long)number + 1);
     }
     return status;
@@ -51,12 +52,12 @@ int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, 
     status = sr_raftlog_scan_segment(log, index, number, next.prev_end, ret, err);
     if (status == SR_OK && (memcmp(ret->tag, next.prev_tag, sizeof(ret->tag)) != 0 ||
                             next.next_index != index->last_index + 1)) {
-        status = sr_err_set(err, SR_CORRUPT, "its end is not what its successor saw");
+        status = sr_err_set(err, SR_CORRUPT, "its end does not match its successor's header");
     }
     return in_segment(status, number, err);
 }
 
-/* ---- Leaving one unread ---- */
+/* ---- Skipping a segment at open ---- */
 
 static int read_size(struct sr_raftlog *log, uint64_t number, uint64_t min_size, uint64_t *ret_size,
                      struct sr_err *err)
@@ -69,7 +70,7 @@ static int read_size(struct sr_raftlog *log, uint64_t number, uint64_t min_size,
         return sr_err_errno(err, SR_IO, errno, "stat");
     }
     *ret_size = (uint64_t)info.st_size;
-    return *ret_size < min_size ? sr_err_set(err, SR_CORRUPT, "cut off") : SR_OK;
+    return *ret_size < min_size ? sr_err_set(err, SR_CORRUPT, "truncated") : SR_OK;
 }
 
 int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftlog_scan *ret,
@@ -101,9 +102,9 @@ int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftl
     return SR_OK;
 }
 
-/* ---- Reading one while the log is open ---- */
+/* ---- Reading a segment while the log is open ---- */
 
-/* The position of the newest unread segment; the number of segments if all are read. */
+/* Returns the position of the newest unread segment, or the number of segments if all are read. */
 static size_t newest_unread(const struct sr_raftlog_index *index)
 {
     for (size_t position = index->count; position-- > 0;) {
@@ -114,7 +115,7 @@ static size_t newest_unread(const struct sr_raftlog_index *index)
     return index->count;
 }
 
-/* Check segment @number. If it is the newest unread one, the index gets its frames. */
+/* Verifies segment @number. If it is the newest unread one, adds its frames to the index. */
 static int read_segment(struct sr_raftlog *log, uint64_t number, uint64_t *ret_bytes,
                         struct sr_err *err)
 {
@@ -137,7 +138,7 @@ static int read_segment(struct sr_raftlog *log, uint64_t number, uint64_t *ret_b
     return status;
 }
 
-/* The number of the segment to read next on the way to @entry; 0: none. */
+/* Returns the next segment that must be read to locate @entry, or 0. */
 static uint64_t next_needed(struct sr_raftlog *log, uint64_t entry)
 {
     const struct sr_raftlog_index *index = &log->index;
@@ -166,7 +167,7 @@ int sr_raftlog_old_load(struct sr_raftlog *log, uint64_t entry, struct sr_err *e
     return status == SR_IO ? sr_raftlog_fail(log, err) : status;
 }
 
-/* Nobody has asked for what a scrub reads: it is not to take the place of anything in the cache. */
+/* Drops a scrubbed segment from the page cache, so that it does not displace useful pages. */
 static void drop_from_cache(struct sr_raftlog *log, uint64_t number)
 {
     char name[SR_RAFTLOG_NAME_BYTES];

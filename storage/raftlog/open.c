@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening the log. First it is read and checked, and nothing is changed. The vote file
- * names the newest segment N and the oldest segment K:
+ * Opens the log. It is first read and verified without being modified. The vote file names the
+ * newest segment N and the oldest segment K:
  *
  *   below K     a crash interrupted their deletion: delete them
- *   K .. N      must all exist, and each must continue the one before
- *   N + 1       prepared, or begun but not yet in the vote file. It cannot hold a frame: delete it
- *   any other   does not fit the vote file: damage
+ *   K .. N      must all exist, and each must continue the previous one
+ *   N + 1       prepared, or started but not yet in the vote file; it has no frame: delete it
+ *   any other   inconsistent with the vote file: corruption
  *
- * Then this process starts a segment of its own with a new salt: N + 1, or N again if N holds no
- * frame. The header of the new segment says where N ends. So nobody ever looks at what an unsynced
- * write may have left behind that end.
+ * This process then starts its own segment with a new salt: N + 1, or N again if N has no frame.
+ * The new header records where N ends, so anything that an unsynced write left beyond that point is
+ * never read.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -26,12 +26,12 @@
 
 #define SEGMENT_BYTES_DEFAULT ((size_t)16 * 1024 * 1024)
 #define SEGMENT_BYTES_MIN     ((size_t)4096)
-/* On a full disk, a small segment of this size lets the log open at all. */
+/* Size of the small segment that lets the log open on a full disk. */
 #define SEGMENT_BYTES_SPARE ((size_t)128 * 1024)
 /* A segment with less unused space than this is not trimmed. */
 #define WASTE_BYTES_MAX ((uint64_t)64 * 1024)
 
-/* What the checks found. */
+/* The results of verification. */
 struct found {
     bool vote;
     struct sr_raftlog_scan newest;
@@ -40,10 +40,10 @@ struct found {
     uint64_t segment_bytes; /* of all files */
 };
 
-/* ---- Checking ---- */
+/* ---- Verification ---- */
 
-/* Whether old segment @number is left for later. The oldest never is: only its frames tell where
- * the log begins. */
+/* Whether verification of old segment @number can be deferred. That of the oldest cannot: only its
+ * frames show where the log starts. */
 static bool can_defer(const struct sr_raftlog *log, uint64_t number)
 {
     return log->check_bytes_max != 0 && number != log->vote.oldest &&
@@ -78,7 +78,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
     return SR_OK;
 }
 
-/* Files that the vote file does not know. */
+/* Checks segments that are newer than those listed in the vote file. */
 static int check_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                                   struct sr_err *err)
 {
@@ -86,7 +86,7 @@ static int check_unknown_segments(struct sr_raftlog *log, const struct sr_raftlo
         uint64_t number = listing->numbers[i];
         int status = SR_OK;
         if (number > log->vote.newest + 1) {
-            status = sr_err_set(err, SR_CORRUPT, "the vote file does not know it");
+            status = sr_err_set(err, SR_CORRUPT, "not listed in the vote file");
         } else if (number == log->vote.newest + 1) {
             status = sr_raftlog_scan_unused(log, number, err);
         }
@@ -118,13 +118,14 @@ static int check_all(struct sr_raftlog *log, const struct sr_raftlog_listing *li
         status = check_segment(log, number, found, err);
     }
     if (status == SR_OK && found->term_max > vote->term) {
-        status = sr_err_set(err, SR_CORRUPT, "an entry of term %llu, but the vote file says %llu",
+        status = sr_err_set(err, SR_CORRUPT,
+                            "found an entry of term %llu, but the vote file has term %llu",
                             (unsigned long long)found->term_max, (unsigned long long)vote->term);
     }
     return status;
 }
 
-/* ---- Beginning ---- */
+/* ---- Starting to write ---- */
 
 static int delete_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                                    struct sr_err *err)
@@ -144,7 +145,7 @@ static int delete_unknown_segments(struct sr_raftlog *log, const struct sr_raftl
     return status;
 }
 
-/* Use the newest segment again, since it holds no frame. The index no longer has it afterwards. */
+/* Reuses the newest segment, which has no frame, and removes it from the index. */
 static int reuse_segment(struct sr_raftlog *log, const struct found *found, int *ret_fd,
                          struct sr_err *err)
 {
@@ -177,8 +178,8 @@ static int create_segment(struct sr_raftlog *log, uint64_t number, uint64_t *ret
     return status;
 }
 
-/* Free the unused end of the previous segment. Only the file size changes, and nothing depends on
- * it. So there is no sync, and errors are ignored. */
+/* Frees the unused tail of the previous segment. Only the file size changes, and nothing depends on
+ * it, so there is no sync and errors are ignored. */
 static void trim(struct sr_raftlog *log, uint64_t number, const struct sr_raftlog_scan *scan)
 {
     char name[SR_RAFTLOG_NAME_BYTES];
@@ -243,7 +244,7 @@ static int start_log(struct sr_raftlog *log, const struct sr_raftlog_listing *li
     return SR_OK;
 }
 
-/* ---- The object ---- */
+/* ---- Open and close ---- */
 
 static struct sr_raftlog *new_log(const struct sr_raftlog_options *options)
 {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writing the log. Appended entries wait in memory. A sync seals them as one frame, writes the
- * frame with one write, and syncs once.
+ * Writes the log. Appended entries are buffered in memory. A sync encrypts them as one frame, and
+ * issues one write and one fdatasync.
  *
- * Truncating the end of the log changes nothing on disk: a new frame says which entries are void.
- * Truncating the start deletes whole segments, after the vote file names the new oldest one.
+ * Truncating the tail overwrites nothing: a new frame records which entries are discarded.
+ * Truncating the head deletes entire segments, after the vote file names the new oldest one.
  */
 #include "storage/raftlog/raftlog.h"
 
@@ -20,10 +20,10 @@
 
 /* A buffer larger than this is freed after use. */
 #define KEPT_BYTES_MAX ((size_t)16 * 1024 * 1024)
-/* A release in steps takes at least this part of what is left. So it outruns any writer. */
+/* Each release step deletes at least 1/STEP_SHARE of the remainder, so it outpaces any writer. */
 #define STEP_SHARE 32
 
-/* ---- Waiting ---- */
+/* ---- Buffering ---- */
 
 void sr_raftlog_append(struct sr_raftlog *log, const struct sr_raftlog_entry *entries, size_t count)
 {
@@ -76,7 +76,7 @@ static void pending_clear(struct sr_raftlog_pending *pending, uint64_t base)
     pending->term_max = 0;
 }
 
-/* How many entries, starting with @from, go into one frame: at least one, and no more than fit. */
+/* Returns how many entries, starting at @from, fit in one frame; at least one. */
 static size_t group_count(const struct sr_raftlog_pending *pending, size_t from, size_t *ret_bytes)
 {
     size_t start = from < pending->count ? pending->starts[from] : pending->body.size;
@@ -96,8 +96,8 @@ static size_t group_count(const struct sr_raftlog_pending *pending, size_t from,
 
 /* ---- Writing ---- */
 
-/* A write of @bytes found no space, although the segment is preallocated. That happens on
- * copy-on-write file systems. Write zeros over the frame, or close the log if that fails. */
+/* Handles a write of @bytes that ran out of space in a preallocated segment, which happens on
+ * copy-on-write file systems. Overwrites the frame with zeros, or fails the log if it cannot. */
 static int undo_write(struct sr_raftlog *log, size_t bytes, struct sr_err *err)
 {
     struct sr_err second;
@@ -110,7 +110,7 @@ static int undo_write(struct sr_raftlog *log, size_t bytes, struct sr_err *err)
     return SR_NO_SPACE;
 }
 
-/* Seal, write and sync one frame. Readers see it afterwards. */
+/* Encrypts, writes, and syncs one frame, and then makes it visible to readers. */
 static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
                        struct sr_bytes entries, struct sr_err *err)
 {
@@ -154,7 +154,7 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
     return SR_OK;
 }
 
-/* The first @done entries are on disk. */
+/* Removes the first @done entries, which are now on disk. */
 static void pending_written(struct sr_raftlog_pending *pending, size_t done)
 {
     size_t cut = done < pending->count ? pending->starts[done] : pending->body.size;
@@ -167,7 +167,7 @@ static void pending_written(struct sr_raftlog_pending *pending, size_t done)
     pending->truncate_from = 0;
 }
 
-/* Write all pending entries, in as many frames as they need. */
+/* Writes all pending entries, in as many frames as needed. */
 static int write_pending(struct sr_raftlog *log, struct sr_err *err)
 {
     struct sr_raftlog_pending *pending = &log->pending;
@@ -226,8 +226,8 @@ uint64_t sr_raftlog_stall_ms(const struct sr_raftlog *log)
 
 /* ---- Dropping the prefix ---- */
 
-/* Delete the @count oldest segments, in memory and on disk. The vote file has been updated
- * before. */
+/* Deletes the @count oldest segments, in memory and on disk. The vote file must already be
+ * updated. */
 static int drop_segments(struct sr_raftlog *log, size_t count, struct sr_err *err)
 {
     uint64_t *numbers = sr_calloc(count, sizeof(*numbers));
@@ -251,7 +251,7 @@ static int drop_segments(struct sr_raftlog *log, size_t count, struct sr_err *er
     return status;
 }
 
-/* How many of the @releasable oldest segments go in one step. */
+/* Returns how many of the @releasable oldest segments to delete in one step. */
 static size_t step_count(const struct sr_raftlog_index *index, size_t releasable, uint64_t bytes)
 {
     size_t count = 0;
@@ -300,7 +300,7 @@ int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err)
     sr_raftlog_lock(&log->release_mutex);
     sr_raftlog_lock(&log->index_mutex);
     uint64_t last_index = log->index.last_index;
-    log->index.last_index = index; /* where the next segment begins */
+    log->index.last_index = index; /* the next segment starts after this */
     size_t count = log->index.count;
     sr_raftlog_unlock(&log->index_mutex);
     status = sr_raftlog_segment_roll(log, 0, true, err);

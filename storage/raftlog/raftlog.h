@@ -1,25 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The Raft log on disk: encrypted segments that only grow at their end. All calls are synchronous,
- * and the log has no threads of its own.
+ * Stores the Raft log on disk, in encrypted, append-only segments. All calls are synchronous, and
+ * the log has no threads of its own.
  *
  *   DIR/vote            the term, the vote, and the numbers of the newest and oldest segment
  *   DIR/manifest        libraft's last snapshot metadata: index, term, configuration
  *   DIR/<16 hex>.seg    segments, filled with zeros when created, numbered without gaps
  *
- * A segment has a header and then frames. Each frame starts at a 512-byte boundary and holds one
- * group write: new entries, or the fact that all entries from some index on are void. A frame's
- * authentication covers its place in the log and the tag of the frame before it. So the log notices
- * when a frame or a segment was changed, removed, repeated or swapped.
+ * A segment is a header followed by frames. Each frame starts at a 512-byte boundary and holds one
+ * group write: new entries, or a truncation from some index onward. A frame's authentication covers
+ * its position in the log and the previous frame's tag, so a modified, removed, repeated, or
+ * reordered frame or segment is detected.
  *
- * After a crash, the log must tell an unfinished write from damage. It relies on one fact: a disk
- * writes a 512-byte sector whole or not at all. Only the last frame may be incomplete. At least one
- * of its sectors must still be all zeros, and only zeros may follow it. Such a frame was never
- * synced and never acknowledged, so the log drops it. Anything else is SR_CORRUPT, and the node
- * must be rebuilt.
+ * After a crash, the log must distinguish a torn write from corruption. It assumes only that a disk
+ * writes a 512-byte sector atomically. Only the last frame may be incomplete; at least one of its
+ * sectors must still be all zeros, and only zeros may follow it. Such a frame was never synced or
+ * acknowledged, and is dropped. Anything else is SR_CORRUPT, and the node must be rebuilt.
  *
- * One thread at a time, unless a comment says otherwise. After any SR_IO the log refuses
- * everything.
+ * Use from one thread at a time, unless noted otherwise. After any SR_IO, all calls fail.
  */
 #ifndef SR_STORAGE_RAFTLOG_RAFTLOG_H
 #define SR_STORAGE_RAFTLOG_RAFTLOG_H
@@ -43,12 +41,12 @@ struct sr_raftlog_entry {
     struct sr_bytes data;
 };
 
-/* The disk as a table of functions, so that tests can replace it. Each returns 0 or -errno. */
+/* Disk operations, which tests can replace. Each returns 0 or -errno. */
 struct sr_raftlog_disk {
     int (*write)(void *arg, int fd, const void *data, size_t size, uint64_t offset);
     int (*sync)(void *arg, int fd); /* syncs a file's data and size, or a directory */
     void *arg;
-    /* Act on names in the directory @dir_fd. NULL: the real functions. */
+    /* These operate on names in the directory @dir_fd. NULL: the real functions. */
     int (*rename)(void *arg, int dir_fd, const char *from, const char *to);
     int (*unlink)(void *arg, int dir_fd, const char *name);
 };
@@ -62,14 +60,15 @@ struct sr_raftlog_options {
     size_t segment_bytes;               /* 0: 16 MiB */
     const struct sr_raftlog_disk *disk; /* NULL: the real one */
     bool is_buffered; /* write segments through the page cache, even where O_DIRECT works */
-    /* The open reads about so much of the newest segments, the oldest one, and the headers of those
-     * between. They are checked when an entry is wanted from them. 0: it reads everything. */
+    /* At open, about this many bytes of the newest segments are read, plus the oldest segment and
+     * the headers of those in between, which are verified when an entry is first read from them. 0:
+     * read everything. */
     uint64_t check_bytes_max;
-    /* The open makes its checks, but changes nothing and takes no lock. Only reads may follow. */
+    /* Verifies the log, but modifies nothing and takes no lock. Only reads may follow. */
     bool is_read_only;
 };
 
-/* An entry of a log. Zero for an empty log. */
+/* The position of a log entry. Zero for an empty log. */
 struct sr_log_position {
     uint64_t term;
     uint64_t index;
@@ -81,7 +80,7 @@ struct sr_rollback_finding {
     struct sr_log_position position; /* the end of that member's log */
 };
 
-/* What the log found when it was opened. */
+/* The state of the log when it was opened. */
 struct sr_raftlog_state {
     uint64_t term;
     uint64_t voted_for;
@@ -91,97 +90,92 @@ struct sr_raftlog_state {
     struct sr_rollback_finding finding;
 };
 
-/* Open the log, or create it. SR_CORRUPT, SR_FORMAT, SR_KEY (files of another member or another
- * data key), SR_REJECTED (another process has the log open), SR_IO, SR_NO_SPACE. The text names the
- * segment, the frame and the offset. When the log is damaged, nothing on disk is changed. */
+/* Opens or creates the log. SR_CORRUPT, SR_FORMAT, SR_KEY (files of another member or data key),
+ * SR_REJECTED (another process has the log open), SR_IO, SR_NO_SPACE. The error names the segment,
+ * frame, and offset. A corrupt log is not modified. */
 int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog **ret,
                     struct sr_raftlog_state *ret_state, struct sr_err *err);
-void sr_raftlog_close(struct sr_raftlog *log); /* NULL is fine */
+void sr_raftlog_close(struct sr_raftlog *log); /* accepts NULL */
 
-/* Add @count entries after the last one. They are copied and stay in memory until the next
- * sr_raftlog_sync. */
+/* Appends copies of @count entries, which are buffered until the next sr_raftlog_sync. */
 void sr_raftlog_append(struct sr_raftlog *log, const struct sr_raftlog_entry *entries,
                        size_t count);
-/* Make all entries from @index on void. This too takes effect on disk with the next
- * sr_raftlog_sync, in order with the appends around it. */
+/* Discards all entries from @index onward. This also reaches the disk with the next
+ * sr_raftlog_sync, in order with the surrounding appends. */
 void sr_raftlog_truncate(struct sr_raftlog *log, uint64_t index);
-/* Write all that was appended and truncated since the last call, and sync it. It is durable when
- * this returns 0. The terms of the new entries must have been set by sr_raftlog_set_vote before.
- * SR_IO: the log has failed for good. SR_NO_SPACE: what is not durable stays queued, so the caller
- * may try again later. That is the whole group, or the rest of it if it was larger than 4 MiB. */
+/* Writes and syncs all appends and truncations since the last call; they are durable on SR_OK. The
+ * terms of new entries must already have been stored with sr_raftlog_set_vote. SR_IO: the log has
+ * failed permanently. SR_NO_SPACE: what is not durable stays queued for a retry, which is the
+ * entire group, or its remainder if it exceeded 4 MiB. */
 int sr_raftlog_sync(struct sr_raftlog *log, struct sr_err *err);
 
-/* Create the next segment before it is needed, which takes tens of milliseconds. sr_raftlog_sync
- * then need not wait for it. Does nothing when a segment is ready. Meant for another thread than
- * the one that syncs. SR_NO_SPACE is harmless, SR_IO is not. */
+/* Preallocates the next segment, which takes tens of milliseconds, so that sr_raftlog_sync need not
+ * wait for it. Does nothing if one is ready. Intended for a thread other than the one that syncs.
+ * SR_NO_SPACE is harmless; SR_IO is fatal. */
 int sr_raftlog_prepare(struct sr_raftlog *log, struct sr_err *err);
-/* Without @urgent, sr_raftlog_prepare pauses now and then, so that syncs get their turn at the
- * disk: only the thread that syncs may say so. Any thread may ask for hurry, and a sync that needs
- * the segment does. */
+/* Unless @urgent, sr_raftlog_prepare pauses periodically so that syncs can use the disk. Only the
+ * thread that syncs may clear it. Any thread may set it, as does a sync that needs the segment. */
 void sr_raftlog_set_urgent(struct sr_raftlog *log, bool urgent);
-/* Whether it is time to call sr_raftlog_prepare: the current segment is half full, and no next one
- * is ready. For the thread that syncs. */
+/* Whether sr_raftlog_prepare is due: the current segment is half full, and no next one is ready.
+ * Call on the thread that syncs. */
 int sr_raftlog_wants_prepare(struct sr_raftlog *log);
 
-/* Store and sync the term and the vote. @term never decreases. Another thread may call this during
+/* Stores and syncs the term and the vote. @term must not decrease. May run concurrently with
  * appends and syncs. */
 int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_for,
                         struct sr_err *err);
-/* Store and sync @finding next to the vote, with the same rules for threads. Needs no free space.
- */
+/* Stores and syncs @finding with the vote, under the same threading rules. Needs no free space. */
 int sr_raftlog_set_finding(struct sr_raftlog *log, const struct sr_rollback_finding *finding,
                            struct sr_err *err);
 
-/* Read entry @index, which must be synced. @ret_entry->data points into @scratch. SR_NOT_FOUND when
- * the log does not hold the entry. Another thread may call this during appends and syncs. */
+/* Reads entry @index, which must be synced. @ret_entry->data points into @scratch. SR_NOT_FOUND:
+ * the entry is not in the log. May run concurrently with appends and syncs. */
 int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scratch,
                     struct sr_raftlog_entry *ret_entry, struct sr_err *err);
 
-/* Read the newest finished segment with a number below @below from the disk, and authenticate all
- * of it. @ret_number says which it was, and @ret_bytes how large. SR_NOT_FOUND, without @err, when
- * there is none; SR_CORRUPT, SR_KEY, SR_FORMAT, SR_IO. SR_LIMIT, SR_NO_SPACE: try again. Any
- * thread. */
+/* Reads from disk and authenticates the newest closed segment with a number below @below, and sets
+ * @ret_number and @ret_bytes to its number and size. SR_NOT_FOUND, without @err, if there is none;
+ * SR_CORRUPT, SR_KEY, SR_FORMAT, SR_IO. SR_LIMIT, SR_NO_SPACE: retry later. Any thread. */
 int sr_raftlog_scrub(struct sr_raftlog *log, uint64_t below, uint64_t *ret_number,
                      uint64_t *ret_bytes, struct sr_err *err);
 
-/* Check that the directory still holds the open log: the current vote, the manifest, and all
- * segments at their full size. Reads no frames. SR_CORRUPT: the log could not be opened again, or
- * would lack writes. SR_IO, SR_NO_SPACE: unknown. Any thread that may block; @err is not NULL. */
+/* Checks that the directory still holds the open log: the current vote, the manifest, and all
+ * segments at their full size. Reads no frames. SR_CORRUPT: the log could not be reopened, or would
+ * lack writes. SR_IO, SR_NO_SPACE: unknown. Any thread that may block; @err must not be NULL. */
 int sr_raftlog_verify(struct sr_raftlog *log, struct sr_err *err);
 
-/* Replace the snapshot metadata in the file `manifest`, atomically, and sync it. @data is libraft's
- * configuration and buffer as node/consensus packs them. It is stored encrypted. Any thread. */
+/* Atomically replaces and syncs the snapshot metadata, encrypted, in the file `manifest`. @data is
+ * libraft's configuration and buffer as node/consensus packs them. Any thread. */
 int sr_raftlog_put_metadata(struct sr_raftlog *log, const void *data, size_t size,
                             struct sr_err *err);
-/* Read the snapshot metadata. SR_NOT_FOUND when there is none yet. */
+/* Reads the snapshot metadata. SR_NOT_FOUND if there is none yet. */
 int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, struct sr_err *err);
 
-/* Delete the segments in which no entry is above @index. This only frees disk space. A crash at any
- * step does no harm. One call deletes about @bytes, or a 32nd of those segments if that is more.
- * SR_AGAIN, without @err: some are left. Another thread may call this. */
+/* Deletes the segments that have no entry above @index. This only frees disk space, and is
+ * crash-safe at every step. One call deletes about @bytes, or 1/32 of those segments if that is
+ * more. SR_AGAIN, without @err: some remain. May be called from another thread. */
 int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, struct sr_err *err);
-/* Up to where the log must be released, so that entry @index, which is synced, leaves the disk. 0:
- * it is in the newest segment. That one then ends early, with the first sync after a
+/* Returns the index up to which the log must be released to remove the synced entry @index from
+ * disk. 0: it is in the newest segment, which is then closed early, by the first sync after a
  * sr_raftlog_prepare. Does not block. Any thread. */
 uint64_t sr_raftlog_cut(struct sr_raftlog *log, uint64_t index);
-/* Seal vote and manifest under the keyring's active data key. New frames take it by themselves.
- * SR_OK: no file of the log needs another key any more. SR_AGAIN, without @err: a segment does, and
- * must be released first. Any thread that may block. */
+/* Re-encrypts the vote and the manifest with the active data key; new frames use it automatically.
+ * SR_OK: no file of the log needs another key. SR_AGAIN, without @err: a segment does, and must be
+ * released first. Any thread that may block. */
 int sr_raftlog_reencrypt(struct sr_raftlog *log, struct sr_err *err);
-/* Up to where the log must be released for that; 0: no entry is in the way. Does not block. Any
- * thread. */
+/* Returns the index up to which the log must be released for that, or 0 if no entry uses a retired
+ * key. Does not block. Any thread. */
 uint64_t sr_raftlog_last_retired_key_index(struct sr_raftlog *log);
-/* Drop the whole log and continue after @index. For an installed snapshot, which replaces the
- * log. */
+/* Discards the entire log and continues after @index, when a snapshot is installed. */
 int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err);
 
-/* For how many milliseconds the oldest unfinished write of the log or the vote has been running. 0:
- * no write is running. Any thread. */
+/* Returns the age in milliseconds of the oldest unfinished write of the log or the vote, or 0 if
+ * there is none. Any thread. */
 uint64_t sr_raftlog_stall_ms(const struct sr_raftlog *log);
-/* Bytes that the segments take on disk. Any thread. */
+/* Returns the size of the segments on disk. Any thread. */
 uint64_t sr_raftlog_disk_bytes(const struct sr_raftlog *log);
-/* Bytes written and syncs since the log was opened, and how long the group writes took, with their
- * sync. Any thread. */
+/* Bytes written and syncs since the log was opened, and the duration of group writes including
+ * their sync. Any thread. */
 struct sr_raftlog_metrics {
     struct sr_counter bytes_written;
     struct sr_counter syncs;

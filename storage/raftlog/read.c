@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reading entries back from disk. The last frame stays decrypted in memory, together with the
- * position of the next entry. So reading in order decrypts each frame once and never searches it
- * again.
+ * Reads entries from disk. The last frame is cached decrypted, with the position of the next entry,
+ * so a sequential read decrypts and scans each frame only once.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +17,7 @@
 /* A frame buffer larger than this is freed after use. */
 #define KEPT_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
-/* Where an entry is. It is a copy, because the index may change meanwhile. */
+/* An entry's location, copied because the index may change concurrently. */
 struct location {
     uint64_t number;
     uint64_t offset;
@@ -75,14 +74,14 @@ static int open_segment(struct sr_raftlog *log, const struct location *location,
     return status;
 }
 
-/* Read @size bytes at @offset, all of them. */
+/* Reads exactly @size bytes at @offset. */
 static int read_exactly(int fd, uint8_t *data, size_t size, uint64_t offset, struct sr_err *err)
 {
     int64_t got = sr_file_pread(fd, data, size, offset);
     if (got < 0) {
         return sr_err_errno(err, SR_IO, (int)-got, "read");
     }
-    return (size_t)got == size ? SR_OK : sr_err_set(err, SR_CORRUPT, "cut off");
+    return (size_t)got == size ? SR_OK : sr_err_set(err, SR_CORRUPT, "truncated");
 }
 
 static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *err)
@@ -126,7 +125,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
     return status;
 }
 
-/* Copy entry @index out of the frame in memory. */
+/* Copies entry @index out of the cached frame. */
 static int copy_entry(struct sr_raftlog_reader *cached, uint64_t index, struct sr_buf *scratch,
                       struct sr_raftlog_entry *ret, struct sr_err *err)
 {
@@ -147,7 +146,7 @@ static int copy_entry(struct sr_raftlog_reader *cached, uint64_t index, struct s
     }
     if (reader.failed) {
         cached->offset = 0;
-        return sr_err_set(err, SR_CORRUPT, "its entries do not fill it");
+        return sr_err_set(err, SR_CORRUPT, "its entries do not match its size");
     }
     sr_buf_clear(scratch);
     sr_buf_append(scratch, entry.data.data, entry.data.size);
@@ -181,7 +180,7 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
     }
     sr_raftlog_unlock(&log->reader.mutex);
     if (status == SR_NOT_FOUND && locate(log, index, &location)) {
-        /* The segment was not released meanwhile, yet its file is gone. */
+        /* The segment has not been released, but its file is gone. */
         status = sr_err_set(err, SR_CORRUPT, "the segment is missing");
     }
     if (status == SR_OK || status == SR_NOT_FOUND) {

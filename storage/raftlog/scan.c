@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reading a segment as a whole. Every frame is authenticated and decrypted. So damage shows when
- * the node starts or scrubs, and not only when a follower asks for an entry.
+ * Scans an entire segment, authenticating and decrypting every frame, so that corruption is
+ * detected at startup or by a scrub rather than only when a follower needs an entry.
  *
- * In the newest segment, one of three things follows the last good frame:
- *   only zeros: the log ends here;
- *   an unfinished write: some sectors of one frame, with at least one sector still zeros, and only
- *     zeros behind it. It was never synced and never acknowledged;
- *   anything else: damage.
+ * In the newest segment, the last valid frame is followed by one of:
+ * - only zeros: the end of the log
+ * - a torn write: some sectors of one frame, at least one of them still zeros, followed only by
+ *   zeros; it was never synced or acknowledged
+ * - anything else: corruption
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,10 +20,10 @@
 #include "base/file.h"
 #include "storage/raftlog/internal.h"
 
-/* A segment being read: all of it in memory. */
+/* A segment being scanned, entirely in memory. */
 struct scan {
     struct sr_raftlog *log;
-    struct sr_raftlog_index *index; /* gets its frames */
+    struct sr_raftlog_index *index; /* receives its frames */
     uint64_t number;
     uint8_t *bytes;
     uint64_t size;
@@ -31,7 +31,7 @@ struct scan {
     struct sr_aead *aead;
 };
 
-/* Read the file of segment @number, up to @limit bytes (0: all). */
+/* Reads the segment's file, up to @limit bytes (0: all). */
 static int load(struct scan *scan, uint64_t limit, struct sr_err *err)
 {
     char name[SR_RAFTLOG_NAME_BYTES];
@@ -59,7 +59,7 @@ static int load(struct scan *scan, uint64_t limit, struct sr_err *err)
     scan->size = limit != 0 && limit < scan->file_size ? limit : scan->file_size;
     scan->bytes = sr_try_alloc(scan->size + 1);
     if (scan->bytes == NULL) {
-        status = sr_err_set(err, SR_LIMIT, "no memory for its %llu bytes",
+        status = sr_err_set(err, SR_LIMIT, "out of memory for its %llu bytes",
                             (unsigned long long)scan->size);
         goto out;
     }
@@ -84,12 +84,13 @@ static int decrypt_header(struct scan *scan, struct sr_raftlog_segment_header *r
                           struct sr_err *err)
 {
     if (scan->size < SR_RAFTLOG_SECTOR) {
-        return sr_err_set(err, SR_CORRUPT, "cut to %llu bytes", (unsigned long long)scan->size);
+        return sr_err_set(err, SR_CORRUPT, "truncated to %llu bytes",
+                          (unsigned long long)scan->size);
     }
     int status =
         sr_raftlog_segment_header_decrypt(&scan->log->identity, scan->bytes, ret, &scan->aead, err);
     if (status == SR_OK && ret->number != scan->number) {
-        status = sr_err_set(err, SR_CORRUPT, "it is segment %llu under another name",
+        status = sr_err_set(err, SR_CORRUPT, "its header has segment number %llu",
                             (unsigned long long)ret->number);
     }
     return status;
@@ -115,9 +116,9 @@ static bool has_zero_sector(const uint8_t *bytes, uint64_t size)
     return false;
 }
 
-/* The first sector at @offset is all zeros. Does only an unfinished write of this one frame follow?
- * If a complete header follows, it belongs to a later frame. That one was written only after this
- * frame had been synced, so this frame is damaged. */
+/* Whether the all-zero sector at @offset is followed only by a torn write of the same frame. A
+ * valid header after it would belong to a later frame, which was written only after this one was
+ * synced, so this frame would be corrupt. */
 static bool header_never_written(const struct scan *scan, uint64_t offset)
 {
     struct sr_raftlog_frame frame;
@@ -132,7 +133,7 @@ static bool header_never_written(const struct scan *scan, uint64_t offset)
     return true;
 }
 
-/* How many bytes, in whole sectors, from @offset to the last byte that is not zero. */
+/* Returns the bytes from @offset to the last nonzero byte, rounded up to sectors. */
 static uint64_t torn_bytes(const struct scan *scan, uint64_t offset)
 {
     uint64_t end = scan->size;
@@ -142,7 +143,7 @@ static uint64_t torn_bytes(const struct scan *scan, uint64_t offset)
     return (end - offset + SR_RAFTLOG_SECTOR - 1) / SR_RAFTLOG_SECTOR * SR_RAFTLOG_SECTOR;
 }
 
-/* Check that a decrypted body holds the entries that its header announces. */
+/* Checks that a decrypted body holds the entries that its header declares. */
 static int check_entries(const struct sr_raftlog_frame *frame, const uint8_t *body,
                          uint64_t *term_max, struct sr_err *err)
 {
@@ -154,12 +155,12 @@ static int check_entries(const struct sr_raftlog_frame *frame, const uint8_t *bo
         }
     }
     if (reader.failed || !sr_raftlog_is_zero(body + reader.offset, sr_reader_left(&reader))) {
-        return sr_err_set(err, SR_CORRUPT, "its entries do not fill it");
+        return sr_err_set(err, SR_CORRUPT, "its entries do not match its size");
     }
     return SR_OK;
 }
 
-/* Check that the frame continues the log read so far, and add it to the index. */
+/* Checks that the frame continues the log read so far, and adds it to the index. */
 static int accept_frame(struct scan *scan, struct sr_raftlog_scan *found,
                         const struct sr_raftlog_frame *frame, const uint8_t *tag,
                         struct sr_err *err)
@@ -168,10 +169,10 @@ static int accept_frame(struct scan *scan, struct sr_raftlog_scan *found,
     uint64_t next = frame->truncate_from != 0 ? frame->truncate_from : index->last_index + 1;
 
     if (memcmp(frame->prev_tag, found->tag, sizeof(frame->prev_tag)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "it does not follow the frame before");
+        return sr_err_set(err, SR_CORRUPT, "its chain value does not match the previous frame");
     }
     if (next > index->last_index + 1 || (frame->count > 0 && frame->first_index != next)) {
-        return sr_err_set(err, SR_CORRUPT, "its indexes do not follow the frame before");
+        return sr_err_set(err, SR_CORRUPT, "its indexes do not follow the previous frame");
     }
     sr_raftlog_index_add_frame(index, frame, found->end);
     memcpy(found->tag, tag, sizeof(found->tag));
@@ -179,8 +180,8 @@ static int accept_frame(struct scan *scan, struct sr_raftlog_scan *found,
     return SR_OK;
 }
 
-/* The header at found->end is valid; check the rest of the frame. @ret_more says whether the log
- * goes on after it. */
+/* Verifies the rest of the frame at found->end, whose header is valid. @ret_more: whether the log
+ * continues after it. */
 static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
                      const struct sr_raftlog_frame *frame, bool newest, bool *ret_more,
                      struct sr_err *err)
@@ -190,13 +191,13 @@ static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
     uint8_t tag[SR_AEAD_TAG_BYTES];
 
     if (total > scan->size - found->end) {
-        return sr_err_set(err, SR_CORRUPT, "cut off");
+        return sr_err_set(err, SR_CORRUPT, "truncated");
     }
-    /* This must come before decryption, which changes the bytes. A complete frame has no sector of
-     * zeros. */
+    /* Check before decryption, which modifies the bytes. A complete frame has no all-zero
+     * sector. */
     if (newest && has_zero_sector(bytes, total)) {
         if (!rest_is_zero(scan, found->end + total)) {
-            return sr_err_set(err, SR_CORRUPT, "incomplete, and not the last one");
+            return sr_err_set(err, SR_CORRUPT, "incomplete, but not the last frame");
         }
         found->dropped = torn_bytes(scan, found->end);
         *ret_more = false;
@@ -214,7 +215,7 @@ static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
     return status;
 }
 
-/* One frame at found->end. */
+/* Scans the frame at found->end. */
 static int scan_frame(struct scan *scan, struct sr_raftlog_scan *found, bool newest, bool *ret_more,
                       struct sr_err *err)
 {
@@ -222,11 +223,11 @@ static int scan_frame(struct scan *scan, struct sr_raftlog_scan *found, bool new
     const uint8_t *sector = scan->bytes + found->end;
 
     if (scan->size - found->end < SR_RAFTLOG_SECTOR) {
-        return sr_err_set(err, SR_CORRUPT, "cut off");
+        return sr_err_set(err, SR_CORRUPT, "truncated");
     }
     if (newest && sr_raftlog_is_zero(sector, SR_RAFTLOG_SECTOR)) {
         if (!header_never_written(scan, found->end)) {
-            return sr_err_set(err, SR_CORRUPT, "a frame is missing before others");
+            return sr_err_set(err, SR_CORRUPT, "missing, but later frames exist");
         }
         found->dropped = torn_bytes(scan, found->end);
         *ret_more = false;
@@ -257,7 +258,7 @@ static int scan_frames(struct scan *scan, struct sr_raftlog_scan *found, uint64_
         count++;
     }
     if (!newest && found->end != end) {
-        return sr_err_set(err, SR_CORRUPT, "ends at %llu, its successor says %llu",
+        return sr_err_set(err, SR_CORRUPT, "ends at offset %llu, but its successor expects %llu",
                           (unsigned long long)found->end, (unsigned long long)end);
     }
     return SR_OK;
@@ -281,7 +282,7 @@ int sr_raftlog_scan_segment(struct sr_raftlog *log, struct sr_raftlog_index *ind
     if (index->count == 0) {
         index->last_index = found.header.next_index - 1;
     } else if (found.header.next_index != index->last_index + 1) {
-        status = sr_err_set(err, SR_CORRUPT, "begins at index %llu instead of %llu",
+        status = sr_err_set(err, SR_CORRUPT, "starts at index %llu instead of %llu",
                             (unsigned long long)found.header.next_index,
                             (unsigned long long)index->last_index + 1);
         goto out;
@@ -322,9 +323,9 @@ int sr_raftlog_scan_unused(struct sr_raftlog *log, uint64_t number, struct sr_er
     if (status == SR_OK && !rest_is_zero(&scan, 0)) {
         status = decrypt_header(&scan, &header, err);
         if (status == SR_OK && !rest_is_zero(&scan, SR_RAFTLOG_SECTOR)) {
-            status = sr_err_set(err, SR_CORRUPT,
-                                "it is in use, but the vote file does not know "
-                                "it: the vote file is an old one");
+            status =
+                sr_err_set(err, SR_CORRUPT,
+                           "in use, but not listed in the vote file: the vote file is outdated");
         }
     }
     unload(&scan);

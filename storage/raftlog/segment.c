@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Creating segments and starting to write to them. A new segment is filled with written zeros, not
- * just reserved. In reserved space, every sync would also commit the file system's journal
- * (measured on ext4: 155 against 105 us for 4 KiB).
+ * Creates segments and starts writing to them. A new segment is filled with zeros rather than only
+ * reserved, because each sync in reserved space would also commit the file system's journal
+ * (measured on ext4: 155 versus 105 us for 4 KiB).
  *
- * Segments are written past the page cache. Hardly anybody reads them, and a small frame costs one
- * sector instead of a page. Each write is still followed by a sync, for the cache of the disk.
+ * Segments are written with direct I/O: they are rarely read, and a small frame costs one sector
+ * instead of a page. Each write is still followed by a sync, to flush the disk's cache.
  *
- * Filling takes tens of milliseconds, so another thread can prepare the next segment early. A
- * prepared segment is all zeros and not yet part of the log. It joins the log in two steps, each
- * synced: first its header, then its number in the vote file. Frames follow only after both.
+ * Filling takes tens of milliseconds, so another thread can prepare the next segment in advance. A
+ * prepared segment is all zeros and not yet part of the log. It is added in two synced steps: first
+ * its header, then its number in the vote file. Frames are written only after both.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,12 +23,12 @@
 #include "storage/raftlog/internal.h"
 
 #define ZEROS_BYTES ((size_t)256 * 1024)
-/* Between two pieces of a segment that nobody waits for. Frames would queue behind all of it. */
+/* Pause between chunks of a non-urgent segment, so that frames do not queue behind all of it. */
 #define ZEROS_PAUSE_MS 4
 
 static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct sr_err *err)
 {
-    /* Reserve the space first, so that a full disk shows before anything is written. */
+    /* Reserve the space first, so that a full disk is detected before anything is written. */
     if (fallocate(fd, 0, 0, (off_t)size) != 0 && errno != EOPNOTSUPP && errno != ENOSYS) {
         int status =
             sr_err_errno(err, SR_IO, errno, "reserve %llu bytes", (unsigned long long)size);
@@ -53,7 +53,7 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
 {
     char name[SR_RAFTLOG_NAME_BYTES];
     sr_raftlog_segment_name(number, name);
-    int status = sr_raftlog_unlink(log, name, err); /* what an earlier attempt may have left */
+    int status = sr_raftlog_unlink(log, name, err); /* left by an earlier attempt, if any */
     if (status != SR_OK) {
         return status;
     }
@@ -83,7 +83,7 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
     return SR_OK;
 }
 
-/* Write the header of segment @number to @fd and sync it. */
+/* Writes @header to @fd and syncs it. */
 static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header *header, int fd,
                         struct sr_aead **ret_aead, struct sr_err *err)
 {
@@ -96,8 +96,8 @@ static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header
     }
     if (status == SR_OK) {
         status = sr_raftlog_write_file(log, fd, sector, sizeof(sector), 0, "segment header", err);
-        /* The space was preallocated, so this should not happen. The header may now be half
-         * written: close the log. */
+        /* Unexpected, since the space was preallocated. The header may be partly written, so fail
+         * the log. */
         status = status == SR_NO_SPACE ? sr_raftlog_fail(log, err) : status;
     }
     if (status == SR_OK) {
@@ -111,7 +111,7 @@ static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header
     return SR_OK;
 }
 
-/* Store segment @number in the vote file as the newest; with @fresh, as the oldest too. */
+/* Records segment @number in the vote file as the newest and, with @fresh, as the oldest. */
 static int store_newest(struct sr_raftlog *log, uint64_t number, bool fresh, struct sr_err *err)
 {
     sr_raftlog_lock(&log->vote_mutex);
@@ -143,7 +143,7 @@ int sr_raftlog_segment_start(struct sr_raftlog *log, uint64_t number, uint64_t s
     }
     if (status != SR_OK) {
         sr_aead_free(aead);
-        return sr_err_prefix(err, "begin segment %llu", (unsigned long long)number);
+        return sr_err_prefix(err, "start segment %llu", (unsigned long long)number);
     }
     sr_aead_free(writer->aead);
     if (writer->fd >= 0) {
@@ -161,7 +161,7 @@ int sr_raftlog_segment_start(struct sr_raftlog *log, uint64_t number, uint64_t s
     return SR_OK;
 }
 
-/* The number of the next segment. The caller holds the prepare mutex. */
+/* Returns the number of the next segment. The caller holds the prepare mutex. */
 static uint64_t next_number(struct sr_raftlog *log)
 {
     sr_raftlog_lock(&log->index_mutex);
@@ -171,7 +171,7 @@ static uint64_t next_number(struct sr_raftlog *log)
     return number;
 }
 
-/* Take the prepared segment if it is large enough, or create one. The caller holds the prepare
+/* Takes the prepared segment if it is large enough, or creates one. The caller holds the prepare
  * mutex. */
 static int take_segment(struct sr_raftlog *log, uint64_t size, int *ret_fd, uint64_t *ret_size,
                         struct sr_err *err)

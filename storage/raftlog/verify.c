@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks that an open log could be opened again. The log writes through descriptors that outlive
- * the names of its files, so it would not notice otherwise.
+ * Checks that an open log could be reopened. The log writes through descriptors that stay valid if
+ * its files are deleted or replaced, so it would not notice otherwise.
  *
- * The first attempt reads without a lock, so that a slow disk delays no writer. It can meet a write
- * in progress, so a failure counts only if it repeats under the writer's lock.
+ * The first attempt reads without a lock, so that a slow disk delays no writer. It can race with a
+ * write, so a failure counts only if it repeats under the writer's lock.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -79,7 +79,7 @@ static int verify_segments(struct sr_raftlog *log, struct sr_err *err)
     while (find_segment(log, segment.number + 1, &segment)) {
         struct sr_raftlog_segment again;
         int status = verify_segment(log, &segment, err);
-        /* A released segment leaves the index before it leaves the disk. */
+        /* A released segment is removed from the index before it is deleted. */
         if (status != SR_OK && find_segment(log, segment.number, &again) &&
             again.number == segment.number) {
             return status;

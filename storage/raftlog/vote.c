@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The vote file: the term, the vote, a rollback finding, and the numbers of the newest and oldest
- * segment. It has two slots of one sector each, which are written in turn, so the previous state
- * always survives. A disk writes a sector whole or not at all. So a slot that is neither valid nor
- * untouched is damage.
+ * Reads and writes the vote file: the term, the vote, a rollback finding, and the numbers of the
+ * newest and oldest segment. Its two one-sector slots are written alternately, so the previous
+ * state always survives. Sector writes are atomic, so a slot that is neither valid nor all zeros is
+ * corrupt.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,7 +23,7 @@
 #define ENCRYPTED_BYTES 56
 #define SLOT_BYTES      (HEADER_BYTES + ENCRYPTED_BYTES + SR_AEAD_TAG_BYTES)
 
-/* Read one slot. Its sequence is 0 if it was never written. */
+/* Decrypts one slot. Its sequence is 0 if it was never written. */
 static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_raftlog_vote *ret,
                         struct sr_err *err)
 {
@@ -45,7 +45,7 @@ static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_r
         return status;
     }
     if (!sr_raftlog_is_zero(slot + SLOT_BYTES, SR_RAFTLOG_SECTOR - SLOT_BYTES)) {
-        return sr_err_set(err, SR_CORRUPT, "not zero after its end");
+        return sr_err_set(err, SR_CORRUPT, "nonzero padding");
     }
     ret->sequence = sr_get_u64(slot + SR_RAFTLOG_PREAMBLE_BYTES);
     ret->term = sr_get_u64(plain);
@@ -58,8 +58,8 @@ static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_r
     return SR_OK;
 }
 
-/* Read both slots. The later one counts. The other must hold the state just before it, in its own
- * place. */
+/* Reads both slots and returns the later one. The other must have the preceding sequence, and each
+ * must be in the slot that its sequence implies. */
 static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_raftlog_vote *ret,
                        struct sr_err *err)
 {
@@ -71,13 +71,14 @@ static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_ra
             return status;
         }
         if (slots[i].sequence != 0 && slots[i].sequence % 2 != i) {
-            return sr_err_set(err, SR_CORRUPT, "slot %zu: in the other's place", i);
+            return sr_err_set(err, SR_CORRUPT, "slot %zu: its sequence belongs to the other slot",
+                              i);
         }
     }
     const struct sr_raftlog_vote *later = &slots[slots[1].sequence > slots[0].sequence];
     const struct sr_raftlog_vote *earlier = later == &slots[0] ? &slots[1] : &slots[0];
     if (later->sequence != 0 && earlier->sequence != later->sequence - 1) {
-        return sr_err_set(err, SR_CORRUPT, "its slots do not follow each other");
+        return sr_err_set(err, SR_CORRUPT, "its slots have nonconsecutive sequences");
     }
     *ret = *later;
     return SR_OK;
@@ -93,9 +94,9 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
     if (log->vote_fd < 0) {
         return errno == ENOENT ? SR_OK : sr_err_errno(err, SR_IO, errno, "open " NAME);
     }
-    /* A process that died may have written a vote without syncing it. Then it may exist only in the
-     * page cache, or its sync may have failed and the page looks clean all the same. Sync first,
-     * then read what the disk really has. */
+    /* A crashed process may have written a vote without syncing it. The vote may then exist only in
+     * the page cache, or its sync may have failed and left the page marked clean. Sync first, and
+     * then read from the disk itself. */
     int status = sr_raftlog_sync_file(log, log->vote_fd, NAME, err);
     if (status != SR_OK) {
         return status;
@@ -108,7 +109,7 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
     *ret_found = true;
     if ((size_t)size != FILE_BYTES) {
         if ((size_t)size < FILE_BYTES && sr_raftlog_is_zero(file, (size_t)size)) {
-            *ret_found = false; /* its creation was cut short */
+            *ret_found = false; /* its creation was interrupted */
             close(log->vote_fd);
             log->vote_fd = -1;
             return SR_OK;
@@ -198,7 +199,7 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     status = sr_raftlog_write_file(log, log->vote_fd, slot, sizeof(slot),
                                    log->vote.sequence % 2 * SR_RAFTLOG_SECTOR, NAME, err);
     if (status != SR_OK) {
-        return sr_raftlog_fail(log, err); /* the file has its full size already */
+        return sr_raftlog_fail(log, err); /* the file already has its full size */
     }
     status = sr_raftlog_sync_file(log, log->vote_fd, NAME, err);
     if (status == SR_OK) {

@@ -61,4 +61,4 @@ def test_nobody_is_a_member_by_anothers_certificate(shared, certificate):
     """A client's, or another member's, with a hello that says "I am n2"."""
     cluster, members = ids(shared)
     answer = say(shared, certificate, hello(cluster, members["n2"], members["n1"]))
-    assert b"which the certificate does not name" in answer
+    assert b"the certificate is not valid for that name" in answer

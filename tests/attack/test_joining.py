@@ -58,6 +58,6 @@ def test_tokens_cannot_be_guessed(settled):
     assert stranger.answer()[REFUSAL]
     stranger.close()
     assert not is_taken(settled, node)
-    assert member.log().count('component=join msg="refused"') < len(guesses) / 2  # a line a second
+    assert member.log().count('component=join msg="join request rejected"') < len(guesses) / 2  # a line a second
     node.start()
     wait_for(lambda: is_taken(settled, node), "the one with the token")

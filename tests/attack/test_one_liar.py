@@ -34,7 +34,7 @@ def test_you_were_removed_is_not_believed_of_one(cluster, liar):
 
     with Impostor(cluster, liar, refuse):
         for node in rest:
-            wait_for(lambda node=node: "says that this one was removed" in node.log(),
+            wait_for(lambda node=node: "reports that this member was removed" in node.log(),
                      "it to hear the lie")
         assert cluster.get("k") == "v"
         for node in rest:  # nor did they note it down
@@ -93,7 +93,7 @@ def test_who_is_called_by_another_name_keeps_its_own(cluster, liar):
     with speak_as(cluster, liar.name, leader, lie, forward(leader.status().raftTerm, b"garbage")):
         wait_for(lambda: refused(leader) > before, "it to hear all")
         cluster.put("after", "the lie")
-    assert f'"no member any more" member={other.name}' not in leader.log()
+    assert f'"peer removed" member={other.name}' not in leader.log()
     assert "the member's address has changed" not in leader.log()
     liar.start()
     cluster.wait_ready()

@@ -352,7 +352,7 @@ def test_certificates(site):
     commands = "\n".join(blocks("certificates")).replace("--ip", "--dns n3.example --ip")
     node.run(commands, PKI="pki", NAME="n3", ADDRESS=node.address, DAYS=90,
              CERTIFICATE="/etc/strongroom/tls/node.crt", PRIVATE_KEY="/etc/strongroom/tls/node.key")
-    wait_for(lambda: "took new files" in node.run("journalctl -t strongroomd"), "the new certificate")
+    wait_for(lambda: "reloaded TLS files" in node.run("journalctl -t strongroomd"), "the new certificate")
 
 
 def test_change_ca_and_revoke(site):

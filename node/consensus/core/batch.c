@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How commands become log entries.
+ * Batches commands into log entries, and tracks each batch until its outcome is known.
  *
- *   own ───────┐                        applied, same term ─► done: the state answers
- *              ├─► one entry ─► placed ─┤
- *   forwarded ─┘   (index, term)        applied, other term ─► it never happened: own again
+ *   own ───────┐                          applied, same term ─► done: apply posts the results
+ *              ├─► one entry ─► appended ─┤
+ *   forwarded ─┘   (index, term)          applied, other term ─► never committed: requeued
  *
- * A placed batch is kept until the entry at its index is applied. The term of that entry tells what
- * became of the batch. If it is the batch's own term, the entry is the batch: the state has
- * answered, or will. If not, a later leader has replaced the entry for good, and the commands wait
- * for that leader. Only a batch whose time is up is answered with "outcome unknown".
+ * An appended batch is kept until the entry at its index is applied. If that entry has the batch's
+ * term, it is the batch, and apply has posted or will post the results. Otherwise a later leader
+ * has permanently replaced the entry, and the commands are requeued for that leader. Only a batch
+ * that times out fails with "outcome unknown".
  *
- * A new leader begins with an entry of its own, which is empty if nothing waits. When a node
- * applies it, every entry of an earlier term has been applied or never will be. That settles what
- * was lost on its way to the earlier leader (unknown_outcome.c).
+ * A new leader first appends an entry of its own, which is empty if no commands are waiting. Once a
+ * node applies it, every entry of an earlier term has been applied or never will be. This resolves
+ * batches that were lost in transit to the previous leader (unknown_outcome.c).
  *
- * While entries_in_flight entries are not yet committed, further commands gather. So load makes
- * entries larger, not more. Under load they also wait a moment for each other (group_commit.h).
+ * While entries_in_flight entries are uncommitted, further commands accumulate, so load increases
+ * the size of entries rather than their number. Under load, commands are also delayed briefly
+ * (group_commit.h).
  */
 #include "proto/batch.h"
 #include "base/alloc.h"
@@ -61,7 +62,7 @@ void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal)
     sr_core_list_push(&core->batches.own, &proposal->msg);
 }
 
-/* ---- into the log ---- */
+/* ---- appending ---- */
 
 static bool fits(const struct sr_buf *entry, size_t commands, size_t bytes)
 {
@@ -111,14 +112,14 @@ static void add_forwarded(struct sr_core *core, struct sr_core_list *taken, stru
 
 static void submit(struct sr_core *core, struct sr_core_batch *batch, struct sr_buf *entry)
 {
-    /* One buffer: libraft takes an array, but silently drops all except the first. */
+    /* Pass one buffer: libraft accepts an array, but silently drops all except the first. */
     struct raft_buffer buffer = {.base = entry->data, .len = entry->size};
-    sr_check(entry->size <= SR_BATCH_BYTES_MAX); /* each command was weighed when it came */
+    sr_check(entry->size <= SR_BATCH_BYTES_MAX); /* each command's size was checked on arrival */
     batch->term = raft_current_term(&core->raft);
     batch->started_ns = core->env.now_ns(core->env.arg);
-    /* It refuses only when we do not lead or are transferring leadership, which was ruled out. */
+    /* This fails only on a non-leader or during a leadership transfer; both were ruled out. */
     sr_check(raft_apply(&core->raft, &batch->request, &buffer, 1, NULL) == 0);
-    *entry = (struct sr_buf){0}; /* libraft has it: same allocator */
+    *entry = (struct sr_buf){0}; /* libraft owns it now, and uses the same allocator */
     batch->index = batch->request.index;
     batch->appended = true;
     batch->queued = true;
@@ -136,7 +137,7 @@ static void propose_one(struct sr_core *core)
     const struct sr_group_commit *group_commit = &batches->group_commit;
     size_t bytes = group_commit->waiting_bytes + group_commit->waiting * COMMAND_HEADER_BYTES;
     sr_buf_reserve(&entry,
-                   bytes < SR_BATCH_FILL_BYTES ? bytes : 0); /* or it is copied as it grows */
+                   bytes < SR_BATCH_FILL_BYTES ? bytes : 0); /* avoids copying as it grows */
     sr_batch_begin(&entry, raft_current_term(&core->raft));
     if (batches->own_first) {
         add_own(core, batch, &entry);
@@ -189,15 +190,14 @@ void sr_core_batches_propose(struct sr_core *core)
     }
 }
 
-/* ---- their fate ---- */
+/* ---- outcomes ---- */
 
-/* Take @batch off the list. It is freed at the end of the turn, when libraft does not use it any
- * more. */
+/* Unlinks @batch. It is freed at the end of the iteration, when libraft no longer uses it. */
 void sr_core_batch_drop(struct sr_core *core, struct sr_core_batch *batch)
 {
     struct sr_core_batch **link = &core->batches.list;
     while (*link != batch) {
-        sr_check(*link != NULL); /* dropped before */
+        sr_check(*link != NULL); /* already dropped */
         link = &(*link)->next;
     }
     *link = batch->next;
@@ -250,7 +250,7 @@ void sr_core_batches_applied(struct sr_core *core, uint64_t index, uint64_t term
     }
 }
 
-/* The next leader may still commit what is in the log. What is not in it never happened. */
+/* The next leader may still commit appended batches. Queued forwarded batches are rejected. */
 void sr_core_batches_lost_leadership(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;
@@ -289,7 +289,7 @@ static void expire_waiting(struct sr_core *core)
     }
 }
 
-/* Give up those commands of @batch whose time is up. The others may be much younger. */
+/* Fails the commands of @batch that have timed out. The others may be much more recent. */
 static void expire_batch(struct sr_core *core, struct sr_core_batch *batch)
 {
     bool same_leader = core->leader != 0 && batch->term == core->observed_term;
@@ -322,7 +322,7 @@ void sr_core_batches_expire(struct sr_core *core)
         }
         expire_batch(core, batch);
         if (batch->proposals.head != NULL || batch->queued) {
-            continue; /* libraft's queue links it */
+            continue; /* still linked in libraft's queue */
         }
         if (!batch->appended && !batch->lost) {
             core->batches.forwards--;
@@ -340,7 +340,7 @@ void sr_core_batches_reap(struct sr_core *core)
     }
 }
 
-/* Keep the batches in spent: until raft_close, libraft's queue links them. */
+/* Moves the batches to the finished list, because libraft's queue links them until raft_close. */
 void sr_core_batches_close(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How the core starts: what is on disk becomes what libraft starts from. Errors are found here,
- * before there is a struct raft that could be half built.
+ * Loads and validates the on-disk state that libraft starts from. Errors are detected here, before
+ * there is a struct raft that could be left partly initialized.
  *
- * The first entry of an empty log is the initial configuration, at index 1 in term 1. It is the
- * same on every member. The term is written before the entry, so that a start after a crash in
- * between repeats it.
+ * The first entry of an empty log is the initial configuration, at index 1 in term 1, and is
+ * identical on every member. The term is written before the entry, so that bootstrap is repeated
+ * after a crash between the two.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -31,7 +31,7 @@ static int bootstrap(struct sr_core *core, const struct sr_core_options *options
 {
     if (state->term > 1 || state->voted_for != 0) {
         return sr_err_set(err, SR_CORRUPT,
-                          "this member has voted in term %" PRIu64 ", but its log is empty",
+                          "this member has voted in term %" PRIu64 ", but its Raft log is empty",
                           state->term);
     }
     struct raft_configuration conf;
@@ -57,16 +57,17 @@ static int check_entry(const struct sr_raftlog_entry *entry, uint64_t term_befor
 {
     if (entry->term < term_before || entry->term == 0 || entry->term > term_max) {
         return sr_err_set(err, SR_CORRUPT,
-                          "term %" PRIu64 " after %" PRIu64 ", at most %" PRIu64 " was voted in",
+                          "term %" PRIu64 " is invalid after term %" PRIu64
+                          " with current term %" PRIu64 " on disk",
                           entry->term, term_before, term_max);
     }
     if (entry->type < RAFT_COMMAND || entry->type > RAFT_CHANGE) {
-        return sr_err_set(err, SR_FORMAT, "type %" PRIu32 " is not known", entry->type);
+        return sr_err_set(err, SR_FORMAT, "type %" PRIu32 " is unknown", entry->type);
     }
     return entry->type == RAFT_CHANGE ? sr_core_configuration_check(entry->data, err) : SR_OK;
 }
 
-/* The first entry to load. It lies before the snapshot, for followers that lag a little. */
+/* Finds the first entry to load. It precedes the snapshot, to serve slightly lagging followers. */
 static int find_start(struct sr_core *core, const struct sr_raftlog_state *state,
                       uint64_t metadata_index, uint64_t *ret_start, struct sr_err *err)
 {
@@ -105,11 +106,11 @@ static int read_entries(struct sr_core *core, const struct sr_raftlog_state *sta
             status = check_entry(&entry, term_before, state->term, err);
         }
         if (status != SR_OK) {
-            sr_err_prefix(err, "log entry %" PRIu64, index);
+            sr_err_prefix(err, "Raft log entry %" PRIu64, index);
             break;
         }
-        /* The entries share no batch. Otherwise libraft would search its whole log each time that
-         * it frees one of them. */
+        /* Allocate each entry separately. With a shared batch, libraft would search its entire log
+         * whenever it frees one of them. */
         boot->entries[boot->count++] = (struct raft_entry){
             .term = entry.term,
             .type = (enum raft_entry_type)entry.type,
@@ -134,7 +135,7 @@ static int make_snapshot(struct sr_core *core, const struct sr_core_metadata *me
     sr_free(encoded.base);
     if (failed != 0) {
         sr_free(snapshot);
-        return sr_err_set(err, SR_CORRUPT, "log manifest: configuration: %s",
+        return sr_err_set(err, SR_CORRUPT, "snapshot metadata: invalid configuration: %s",
                           raft_strerror(failed));
     }
     snapshot->index = metadata->index;
@@ -200,7 +201,7 @@ static bool elects_itself(const struct sr_core *core)
     return self;
 }
 
-/* See election.c: libraft makes a sole voter the leader at once. */
+/* Starts a new term on a sole voter, which libraft makes the leader immediately (election.c). */
 static int start_term(struct sr_core *core, struct sr_raftlog_state *state, struct sr_err *err)
 {
     if (!elects_itself(core)) {

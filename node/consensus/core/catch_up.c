@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How a follower catches up from the log on disk, when it lags behind what libraft has in memory.
+ * Sends entries from the on-disk log to a follower that lags behind libraft's in-memory log.
  *
- *   libraft wants to install a snapshot ─► wanted ─► fetching (a slice, on another thread)
+ *   libraft wants to install a snapshot ─► wanted ─► fetching (one batch, on another thread)
  *        ▲                                              │
- *        └── answered, or nothing for a while ◄─ sent ◄─┘
+ *        └── response, or timeout ◄─────────── sent ◄───┘
  *
- * The follower gets AppendEntries like libraft's own, one slice after the other. libraft counts the
- * results without knowing who sent the entries. Once the follower has everything up to libraft's
- * snapshot, libraft goes on by itself from memory, and the catch-up ends. A follower that has lost
- * entries which it had acknowledged catches up in the same way.
+ * The follower receives ordinary AppendEntries messages, one batch at a time, and libraft processes
+ * the responses as if it had sent the entries. Once the follower has reached libraft's snapshot
+ * index, libraft continues from memory. A follower that has lost acknowledged entries catches up in
+ * the same way.
  *
- * The first slice begins after what the follower last said it has. If the terms differ there, it
- * refuses and names an earlier index, as it would to libraft. If our log begins after that index,
- * the follower needs a snapshot first (retention.c). The follower also refuses messages that
- * libraft sends in between. Such a refusal tells how long its log is, but not how much of it is
- * right.
+ * The first batch starts after the last index that the follower reported. If the terms differ
+ * there, the follower rejects it and reports an earlier index, as usual. If the local log starts
+ * after that index, the follower needs a snapshot first (retention.c). The follower also rejects
+ * messages that libraft sends in the meantime. Such a rejection shows the length of its log, but
+ * not how much of it matches.
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
@@ -26,7 +26,7 @@ void sr_core_catch_up_stop(struct sr_core_peer *peer)
     peer->catch_up.ticket = 0;
 }
 
-/* libraft would send a snapshot now. It repeats that for as long as it is so. */
+/* Starts a catch-up where libraft would send a snapshot. Called repeatedly while @peer lags. */
 void sr_core_catch_up_wanted(struct sr_core *core, struct sr_core_peer *peer)
 {
     (void)core;
@@ -47,14 +47,14 @@ void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, ui
     peer->hinted = true;
     catch_up->taken = rejected == 0 ? last_index : catch_up->taken;
     if (catch_up->state == SR_CATCH_UP_SNAPSHOT && last_index > catch_up->snapshot_hint) {
-        catch_up->state = SR_CATCH_UP_WANTED; /* it has started from a snapshot */
+        catch_up->state = SR_CATCH_UP_WANTED; /* it has installed a snapshot */
         catch_up->next = last_index + 1;
     } else if (catch_up->state != SR_CATCH_UP_SENT) {
         return;
     }
     if (rejected == 0 && last_index >= core->raft.trail.snapshot.index &&
         last_index >= peer->lost) {
-        sr_core_catch_up_stop(peer); /* libraft has the rest */
+        sr_core_catch_up_stop(peer); /* libraft has the remaining entries in memory */
     } else if (catch_up->state == SR_CATCH_UP_SENT &&
                ((rejected == 0 && last_index >= catch_up->last) ||
                 (rejected != 0 && rejected == catch_up->prev))) {
@@ -90,7 +90,7 @@ void sr_core_catch_up_step(struct sr_core *core)
             fetch_entries(core, peer);
         } else if (catch_up->state == SR_CATCH_UP_SENT &&
                    core->now_ms - catch_up->sent_ms > 2 * core->options.election_timeout_ms) {
-            catch_up->state = SR_CATCH_UP_WANTED; /* lost on the way */
+            catch_up->state = SR_CATCH_UP_WANTED; /* lost in transit */
             catch_up->next = peer->hint + 1;
         }
     }
@@ -131,7 +131,7 @@ static void send_batch(struct sr_core *core, struct sr_core_peer *peer, struct s
     sr_free(entries);
 }
 
-/* It failed, perhaps for lack of descriptors. Treat it like a slice that was lost on its way. */
+/* Treats a failed read, for example for lack of file descriptors, as a batch lost in transit. */
 static void retry_later(const struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
 {
     peer->catch_up.prev = peer->catch_up.last = index - 1;
@@ -148,17 +148,17 @@ void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task)
         goto out;
     }
     if (task->status == SR_NOT_FOUND && task->index > core->persisted) {
-        sr_core_catch_up_stop(peer); /* it lacks nothing that is written */
+        sr_core_catch_up_stop(peer); /* it has every persisted entry */
     } else if (task->status == SR_NOT_FOUND && task->index <= peer->catch_up.taken) {
         peer->catch_up.state =
-            SR_CATCH_UP_WANTED; /* what was on its way has come: it needs a later one */
+            SR_CATCH_UP_WANTED; /* the in-flight entries have arrived: fetch later ones */
         peer->catch_up.next = peer->catch_up.taken + 1;
     } else if (task->status == SR_NOT_FOUND) {
         need_snapshot(core, peer, task->index);
     } else if (task->status == SR_NO_SPACE || task->status == SR_LIMIT) {
         retry_later(core, peer, task->index);
     } else if (task->status != SR_OK) {
-        sr_err_prefix(&task->err, "read log for a follower");
+        sr_err_prefix(&task->err, "failed to read the Raft log for a follower");
         sr_core_fail(core, &task->err);
     } else {
         send_batch(core, peer, task);

@@ -1,28 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tells a follower at once that an entry is committed, if one of its clients waits for the entry,
- * or if no later entry is on its way that would bring the news. Its watchers would wait otherwise.
+ * Sends the commit index to a follower immediately if one of its clients is waiting for the entry,
+ * or if no later entry is in flight to carry it. Otherwise its watchers would be delayed.
  *
- * A follower answers a write or a read when it has applied the entry, and it applies only what it
- * knows to be committed. libraft tells it so with the next entry or heartbeat. A single client may
- * wait a whole tick for that. So the leader sends an empty AppendEntries by itself. It places this
- * message behind the last committed entry that the follower says it has, since the follower takes
- * its commit index no further than that.
+ * A follower responds to a write or read once it has applied the entry, and applies only entries
+ * that it knows to be committed. libraft sends the commit index only with the next entry or
+ * heartbeat, which can delay a single client by a full tick. The leader therefore sends an extra,
+ * empty AppendEntries. Its previous index is the last committed entry that the follower has
+ * acknowledged, because the follower advances its commit index no further than that.
  *
- * libraft also answers most results with an empty message, before it has looked at what they
- * commit. Outside of a tick nobody needs those, so they are not sent. Neither is the follower's
- * answer to the news of a commit, if it has just said the same.
+ * libraft also replies to most results with an empty message, before it has updated its commit
+ * index. Those are suppressed outside a tick. So is a follower's response to a commit notification,
+ * if it duplicates one just sent.
  */
 #include "node/consensus/core/internal.h"
 
-#define DUPLICATE_WINDOW_MS 4 /* less than any tick */
+#define DUPLICATE_WINDOW_MS 4 /* shorter than any tick */
 
 void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index)
 {
     peer->awaited = index > peer->awaited ? index : peer->awaited;
 }
 
-/* The commit index that @peer will arrive at when it is told @commit. */
+/* The commit index that @peer reaches when it receives @commit. */
 static uint64_t follower_commit(const struct sr_core_peer *peer, uint64_t commit)
 {
     uint64_t last = peer->hinted ? peer->hint : 0;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The configuration entries of the log, from when they are appended until the state gets them.
- * libraft applies them without showing them to anyone. So a gap in what reaches raft_fsm is either
- * a barrier or one of these.
+ * Keeps copies of configuration entries from when they are appended until they are passed to the
+ * state machine. libraft applies them internally, so a gap in the indexes that reach raft_fsm is
+ * either a barrier or one of these entries.
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
@@ -45,7 +45,7 @@ bool sr_core_changes_take(struct sr_core *core, uint64_t index, struct sr_buf *r
 {
     struct sr_core_changes *changes = &core->changes;
     struct sr_core_change *change = changes->head;
-    sr_check(change == NULL || change->index >= index); /* none may be passed over */
+    sr_check(change == NULL || change->index >= index); /* none may be skipped */
     if (change == NULL || change->index != index) {
         return false;
     }

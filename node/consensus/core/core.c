@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Start, stop, and the turn: which part acts when.
+ * Starts and stops the core, dispatches its inputs, and orders the work of each iteration.
  */
 #include "node/consensus/core/core.h"
 
@@ -9,8 +9,8 @@
 #include "node/consensus/core/internal.h"
 
 #define SNAPSHOT_BYTES ((size_t)16 * 1024 * 1024)
-/* libraft believes that it installs a snapshot. In fact the follower catches up from the log, so
- * libraft may ask again. */
+/* libraft assumes that it is installing a snapshot while the follower actually catches up from the
+ * log, so it is allowed to retry. */
 #define INSTALL_SNAPSHOT_TIMEOUT_MS 2000
 #define TRAILING_BYTES              ((size_t)4 * 1024 * 1024)
 
@@ -37,7 +37,7 @@ bool sr_core_send(struct sr_core *core, struct sr_core_peer *peer,
     return core->env.send(core->env.arg, peer->id, envelope, payload, payload_count);
 }
 
-/* libraft has this function, but does not export it. Each of its records has the last index of a
+/* Reimplements a function that libraft does not export. Each trail record holds the last index of a
  * term. */
 uint64_t sr_core_term_of(const struct sr_core *core, uint64_t index)
 {
@@ -81,8 +81,8 @@ static void init_options(struct sr_core *core, const struct sr_core_options *opt
     sr_core_members_init(core, options->members, options->member_count);
 }
 
-/* Draw the first number for questions to others. It is random, so that an answer to an earlier run
- * of this node is not taken for an answer to this one. */
+/* Generates the initial ID for requests to peers. It is random, so that a response to a previous
+ * run of this node is not mistaken for a response to this one. */
 static uint64_t random_id(struct sr_core *core)
 {
     uint64_t high = core->env.random(core->env.arg);
@@ -116,9 +116,9 @@ static void set_up_raft(struct sr_core *core)
     struct raft *raft = &core->raft;
     sr_core_address(core->options.self, address);
     sr_check(raft_init(raft, &core->io, &core->fsm, core->options.self, address) == 0);
-    raft->tracer = NULL; /* the default one formats every message, though it prints none */
-    /* Send heartbeats with every tick. In its PROBE state, a follower gets new entries only after
-     * that much silence. A longer time would delay a write that comes alone. */
+    raft->tracer = NULL; /* the default tracer formats every message, but prints none */
+    /* Send heartbeats on every tick. A follower in the PROBE state receives new entries only once
+     * per heartbeat timeout, so a longer one would delay an isolated write. */
     raft_set_heartbeat_timeout(raft, 1);
     raft_set_election_timeout(raft, core->options.election_timeout_ms);
     raft_set_pre_vote(raft, true);
@@ -248,7 +248,7 @@ void sr_core_task_done(struct sr_core *core, struct sr_core_task *task)
 void sr_core_log_full(struct sr_core *core, bool full)
 {
     if (core->log_full && !full && core->ops != NULL) {
-        core->ops->queued_ms = core->now_ms; /* to wait for space is not to hang */
+        core->ops->queued_ms = core->now_ms; /* waiting for space is not a stall */
     }
     core->log_full = full;
 }
@@ -295,7 +295,7 @@ void sr_core_step(struct sr_core *core)
     sr_core_batches_propose(core);
     sr_core_forward(core);
     sr_core_reads_step(core);
-    sr_core_commits_step(core); /* unless an entry of this turn has said it */
+    sr_core_commits_step(core); /* unless an entry sent in this iteration carried the commit */
     sr_core_snapshots_step(core);
     sr_core_catch_up_step(core);
     sr_core_retention_step(core);

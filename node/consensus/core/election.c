@@ -1,29 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Where libraft's elections fall short, mostly because members come and go.
+ * Works around shortcomings of libraft's elections, most of which involve membership changes.
  *
- *   1. libraft makes a sole voter the leader without an election, and without a new term. Before a
- *      crash, that voter may have sent entries to a learner that it had not written itself.
- *      Afterwards it would write other entries with the same index and term. The two logs would
- *      differ, and nobody would notice. It might also lead a term in which it had voted for
- *      somebody else. So a sole voter first takes a new term, and votes for itself in it.
- *   2. A leader may have given a learner its vote, and the learner does not know it yet. In libraft
- *      it refuses to vote. If that leader is gone, the others may lack just this vote. The
- *      candidate asks only those that it knows as voters. What makes a vote safe (one a term, for a
- *      log that is not behind) does not depend on the configuration. So a learner answers as a
- *      voter would. So does a member that a rollback has left without a configuration.
- *   3. In libraft, a learner keeps its leader until it hears of another one, and refuses every vote
- *      meanwhile. So here it forgets its leader when a voter would.
- *   4. In libraft, a candidate asks whether it would be elected (pre-vote) before its first
- *      election only. A candidate that is cut off then takes a new term with each timeout. When it
- *      returns, its term deposes a healthy leader. So here a candidate asks before each election.
- *   5. Such a candidate has still taken one new term, and with it deposes the leader once: it
- *      refuses messages of an older term. But the others have not lost their leader. So the deposed
- *      leader stands for election at once. It may ask voters that believe they have a leader, since
- *      that leader is itself. It asks for pre-votes first, too: somebody else may have been elected
- *      by now.
- *   6. A voter that may not stand (rollback.c) does not: each tick starts its election timer
- *      anew.
+ *   1. libraft makes a sole voter the leader without an election or a new term. Before a crash,
+ *      that voter may have sent a learner entries that it had not persisted. It would then write
+ *      different entries with the same index and term, and the logs would diverge undetected. It
+ *      might also lead a term in which it had voted for another member. A sole voter therefore
+ *      first starts a new term and votes for itself.
+ *   2. A learner may not know yet that it was promoted, and libraft then withholds its vote. If
+ *      the leader is lost, a quorum may depend on that vote. A candidate requests votes only from
+ *      members that it knows as voters, and the safety of a vote (one per term, for a log that is
+ *      at least as up to date) does not depend on the configuration. A learner therefore votes
+ *      like a voter, as does a member that a rollback has left without a configuration.
+ *   3. In libraft, a learner keeps its leader until it learns of another, and rejects all vote
+ *      requests meanwhile. Here it clears its leader after the election timeout, like a voter.
+ *   4. libraft runs a pre-vote only before a candidate's first election. A partitioned candidate
+ *      then increments its term on every timeout, and deposes a healthy leader when it returns.
+ *      Here a pre-vote precedes every election.
+ *   5. Such a candidate has still incremented its term once, so it rejects the leader's messages
+ *      and deposes it, although the other members still follow that leader. The deposed leader
+ *      therefore campaigns immediately. It may disrupt voters that have a leader, because it is
+ *      that leader. It still runs a pre-vote, because another member may have been elected.
+ *   6. A voter that must not campaign (rollback.c) has its election timer reset on every tick.
  */
 #include <inttypes.h>
 
@@ -63,7 +61,7 @@ void sr_core_election_clear_leader(struct sr_core *core)
     raft->follower_state.current_leader.address = NULL;
 }
 
-/* A vote for itself makes no follower a candidate. */
+/* Abstains by voting for itself, which does not make a follower a candidate. */
 void sr_core_election_abstain(struct sr_core *core, uint64_t term)
 {
     struct raft *raft = &core->raft;
@@ -112,28 +110,28 @@ void sr_core_election_tick(struct sr_core *core)
     }
 }
 
-/* ---- a leader that is deposed by a term alone ---- */
+/* ---- a leader deposed only by a higher term ---- */
 
 bool sr_core_election_is_forced(const struct sr_core *core)
 {
     return core->now_ms < core->campaign_until_ms;
 }
 
-/* @member refuses our entries, because it has a higher term, @term. */
+/* Handles a rejection of our entries by @member, which has the higher term @term. */
 void sr_core_election_higher_term(struct sr_core *core, uint64_t member, uint64_t term)
 {
     bool is_transferring = core->stepping_down || core->yielding || core->retiring ||
                            raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL;
     if (is_transferring || !sr_core_guard_enabled(core, SR_GUARD_CAMPAIGN_AGAIN)) {
-        return; /* another member is about to take over, as intended */
+        return; /* leadership is being transferred on purpose */
     }
     core->campaign_until_ms = core->now_ms + core->options.election_timeout_ms;
     sr_log(SR_LOG_WARN, "consensus",
-           "a member is ahead by terms: this node stands for election again",
+           "leader deposed by a member with a higher term; starting a new election",
            "member=%016" PRIx64 " term=%" PRIu64, member, term);
 }
 
-/* Stand as soon as all entries in memory are written: libraft does not do it earlier. */
+/* Campaigns as soon as all in-memory entries are persisted, which libraft requires. */
 void sr_core_election_step(struct sr_core *core)
 {
     struct raft *raft = &core->raft;
@@ -151,8 +149,8 @@ void sr_core_election_step(struct sr_core *core)
 
 /* ---- votes ---- */
 
-/* libraft reads the configuration only to decide whether this node may vote. So it is shown one in
- * which this node is a voter. */
+/* libraft reads the configuration here only to decide whether this node may vote, so substitute one
+ * in which it is a voter. */
 void sr_core_election_vote(struct sr_core *core, struct sr_core_peer *peer,
                            struct raft_message *request)
 {

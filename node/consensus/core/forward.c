@@ -1,18 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A follower forwards its commands to the leader, one batch at a time, and keeps them until it
- * knows what became of them.
+ * Forwards a follower's commands to the leader in batches. The follower keeps each batch until its
+ * outcome is known.
  *
  *   follower                              leader
  *   own ─Forward(batch)─────────────────► forwarded ─► entry (index, term)
- *   placed ◄──────ForwardReply(index, term)─┘
- *   own again ◄───ForwardReply(refused)     it does not lead: nothing of the batch will happen
- *   answered ◄────ForwardReply(busy)        too much waits there, or the batch holds what is no
- *                                           command: nothing of it will happen
+ *   appended ◄────ForwardReply(index, term)─┘
+ *   requeued ◄────ForwardReply(rejected)    not the leader: nothing was appended
+ *   failed ◄──────ForwardReply(busy)        queue full, or invalid command: nothing was appended
  *
- * The link keeps the order and delivers each frame at most once. So a batch without a reply is
- * still on its way, or was lost with the link. unknown_outcome.c says what becomes of it when the
- * link breaks.
+ * A link preserves order and delivers each frame at most once, so a batch without a reply is either
+ * in flight or was lost with the link. unknown_outcome.c handles the latter case.
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
@@ -20,8 +18,7 @@
 #include "proto/budgets.h"
 
 #define COMMAND_HEADER_BYTES 4
-/* How long to wait after a refusal. The member that we take for the leader does not lead. A later
- * tick finds the new one. */
+/* Delay after the presumed leader rejects a batch. A later tick discovers the new leader. */
 #define RETRY_MS 20
 
 static struct sr_proposal *proposal_of(struct sr_msg *msg)
@@ -31,7 +28,7 @@ static struct sr_proposal *proposal_of(struct sr_msg *msg)
 
 /* ---- on the follower ---- */
 
-/* Take as many commands as fit into one entry. The pieces point into the proposals. */
+/* Takes as many commands as fit in one entry. The chunks point into the proposals. */
 static size_t collect_commands(struct sr_core *core, struct sr_core_batch *batch)
 {
     struct sr_core_list *own = &core->batches.own;
@@ -112,7 +109,7 @@ void sr_core_forward_replied(struct sr_core *core, struct sr_core_peer *peer,
 {
     struct sr_core_batch *batch = find_batch(core, peer->id, reply->batch);
     if (batch == NULL) {
-        return; /* given up in the meantime */
+        return; /* timed out in the meantime */
     }
     sr_check(core->batches.forwards > 0);
     core->batches.forwards--;
@@ -140,13 +137,13 @@ void sr_core_forwarded_free(struct sr_core_forwarded *forwarded)
     sr_free(forwarded);
 }
 
-/* @batch NULL: refused. */
+/* Replies to a forwarded batch. A NULL @batch rejects it. */
 void sr_core_forward_reply(struct sr_core *core, const struct sr_core_forwarded *forwarded,
                            const struct sr_core_batch *batch, bool busy)
 {
     struct sr_core_peer *peer = sr_core_peer(core, forwarded->member);
     if (peer == NULL) {
-        return; /* removed since */
+        return; /* removed in the meantime */
     }
     Strongroom__ForwardReply reply = STRONGROOM__FORWARD_REPLY__INIT;
     reply.batch = forwarded->id;
@@ -174,8 +171,8 @@ static bool lengths_are_valid(const Strongroom__Forward *forward, const struct s
            total == payload->size && entry <= SR_BATCH_BYTES_MAX;
 }
 
-/* Check what another member forwards. If it is no command, it must not get into the log, where
- * every member would have to apply it. */
+/* Validates forwarded commands. An invalid one must stay out of the log, where every member would
+ * have to apply it. */
 static bool commands_are_valid(const struct sr_core *core, const Strongroom__Forward *forward,
                                const struct sr_bytes *payload)
 {
@@ -211,7 +208,8 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
     if (rejected) {
         sr_count(&core->metrics->rejected_messages, 1);
     }
-    if (!is_leader || busy || rejected) { /* to a leader there is nothing to try again with */
+    if (!is_leader || busy ||
+        rejected) { /* a leader reports busy, so that the follower does not retry */
         sr_core_forward_reply(core, forwarded, NULL, is_leader);
         sr_core_forwarded_free(forwarded);
         return;

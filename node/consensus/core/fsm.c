@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * raft_fsm: how committed entries get from libraft to the state.
+ * Implements raft_fsm, which passes committed entries from libraft to the state machine.
  *
- *   libraft ─apply─► held until our own log has the entry durably ─► env.apply
+ *   libraft ─apply─► held until the entry is durable in the local log ─► env.apply
  *
- * A follower may learn that an entry is committed before its own log has it on disk. If the state
- * became durable first, a crash could leave a state that is ahead of its log. At the next start
- * this would look like a log that has lost entries. So only entries that our log has durably are
- * applied.
+ * A follower may learn that an entry is committed before it has persisted the entry. If the state
+ * became durable first, a crash could leave it ahead of the log, which at startup would look like
+ * lost log entries. Only locally durable entries are therefore applied.
  *
- * libraft does not pass on barriers and configurations: they show as gaps. The state gets each of
- * them, too. Readers wait for its index, and the state must know the configuration at every point.
+ * libraft omits barriers and configurations, leaving gaps in the indexes. These entries are applied
+ * too, because readers wait for their index and the state must record the configuration at every
+ * index.
  */
 #include <string.h>
 
@@ -28,7 +28,7 @@ static void apply_or_hold(struct sr_core *core, uint64_t index, uint32_t type, c
 {
     struct sr_core_applies *applies = &core->applies;
     uint64_t term = sr_core_term_of(core, index);
-    sr_check(term != 0); /* entries before a snapshot were handed over long ago */
+    sr_check(term != 0); /* entries before a snapshot have already been applied */
     if (applies->head == NULL && can_apply(core, index)) {
         core->env.apply(core->env.arg, index, term, type, data, size);
         return;
@@ -56,7 +56,7 @@ static void apply_command(struct sr_core *core, uint64_t index, const uint8_t *d
 {
     sr_check(index == core->applies.seen + 1);
     core->applies.seen = index;
-    uint64_t term = sr_core_term_of(core, index); /* not what the entry says of itself */
+    uint64_t term = sr_core_term_of(core, index); /* not the term in the entry's payload */
     apply_or_hold(core, index, RAFT_COMMAND, data, size);
     sr_core_batches_applied(core, index, term);
     sr_core_unknown_outcome_applied(core, term, data, size);
@@ -122,8 +122,8 @@ void sr_core_backlog(const struct sr_core *core, size_t *ret_entries, size_t *re
     *ret_bytes += core->applies.bytes;
 }
 
-/* What libraft takes for a snapshot of the state is only an index. This is the only callback that
- * may return an error to libraft without harm. */
+/* Gives libraft a snapshot that contains only an index. This is the only callback that can safely
+ * return an error to libraft. */
 static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct sr_core *core = fsm->data;
@@ -139,7 +139,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     return 0;
 }
 
-/* Only raft_start calls this, with the metadata that boot.c has compared with the state. */
+/* Called only by raft_start, with the metadata that boot.c has checked against the state. */
 static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 {
     struct sr_core *core = fsm->data;

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The counts are guesses. Commands get lost, and clients stay away: the next group that leaves
- * sets them right.
+ * Estimates how many commands to wait for. The counts are approximate, because commands can be lost
+ * and clients may not return; each submitted group resets them.
  */
 #include "node/consensus/core/group_commit.h"
 
-/* Fewer clients than this gain less by an entry together than they lose by waiting. */
+/* With fewer clients, the delay costs more than sharing an entry saves. */
 #define GROUP_MIN 8
-/* A larger entry would not be cheaper to speak of. */
+/* Larger entries would save almost nothing more. */
 #define GROUP_MAX       256
 #define GROUP_BYTES_MAX ((size_t)256 * 1024)
-/* Clients that have not come back after so long have nothing more to write. */
+/* A client that sends no command within this time is considered idle. */
 #define CLIENT_IDLE_NS UINT64_C(20000000)
 
 static size_t saturating_sub(size_t count, size_t by)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * libraft's allocator, which never fails: libraft frees memory twice on its own out-of-memory
- * paths. It is that of base/alloc, so libraft can take over the memory of a struct sr_buf without a
+ * Makes libraft use base/alloc, which never fails, because libraft has double frees on its
+ * out-of-memory paths. It also lets libraft take ownership of a struct sr_buf's memory without a
  * copy.
  */
 #include <pthread.h>
@@ -36,7 +36,7 @@ static void *heap_realloc(void *data, void *memory, size_t size)
 static void *heap_aligned_alloc(void *data, size_t alignment, size_t size)
 {
     (void)data;
-    sr_check(alignment <= _Alignof(max_align_t)); /* more is asked for by raft_uv only */
+    sr_check(alignment <= _Alignof(max_align_t)); /* only raft_uv needs more */
     return sr_alloc(size);
 }
 

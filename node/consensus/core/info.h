@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What this node knows of consensus now, and what it counts.
+ * Defines this node's consensus status and metrics.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_INFO_H
 #define SR_NODE_CONSENSUS_CORE_INFO_H
@@ -21,12 +21,12 @@ struct sr_consensus_info {
     uint64_t last_index;
     uint64_t commit_index;
     uint64_t applied_index;
-    bool log_full; /* this node's disk has no room for the log: nothing is written */
-    /* For how long the oldest write to this node's disk has been waiting; 0: none waits. The
-     * consensus loop may wait for the disk, too. Then no leader is known. */
+    bool log_full; /* the log is out of disk space: nothing is written */
+    /* Age of the oldest pending write to this node's disk; 0: none is pending. If the consensus
+     * loop is also blocked on the disk, no leader is reported. */
     uint64_t disk_stall_ms;
-    bool is_unverified; /* the rollback check keeps it from standing for election */
-    bool rolled_back;   /* its log lacks what it once had */
+    bool is_unverified; /* the rollback check prevents it from campaigning */
+    bool rolled_back;   /* its log has lost entries */
 };
 
 struct sr_consensus_metrics {
@@ -36,14 +36,13 @@ struct sr_consensus_metrics {
     struct sr_counter leader_changes;
     struct sr_counter read_rounds;
     struct sr_counter read_rounds_failed;
-    struct sr_counter leases_renewed; /* by this node, as the leader */
-    struct sr_counter
-        followers_beyond_log; /* followers that needed a snapshot: the log was too short */
-    struct sr_counter log_holds_aborted;  /* log kept for one of them grew beyond its bounds */
-    struct sr_counter rejected_messages;  /* of peers, which broke a rule of the protocol */
-    struct sr_counter log_conflicts;      /* of committed entries, by a leader */
-    struct sr_counter rollbacks_detected; /* of this node: its log lacks what it once had */
-    struct sr_counter rollback_timeouts;  /* of the rollback check */
+    struct sr_counter leases_renewed;       /* by this node, as the leader */
+    struct sr_counter followers_beyond_log; /* followers that needed a snapshot */
+    struct sr_counter log_holds_aborted;    /* the log held for one of them exceeded its limits */
+    struct sr_counter rejected_messages;    /* peer messages that violated the protocol */
+    struct sr_counter log_conflicts;        /* a leader contradicted a committed entry */
+    struct sr_counter rollbacks_detected;   /* of this node's data directory */
+    struct sr_counter rollback_timeouts;    /* of the rollback check */
     struct sr_counter rollback_conflicts; /* skipped voters that returned with discarded entries */
     struct sr_counter membership_changes; /* of libraft's configuration, as leader */
     struct sr_histogram commit_duration;  /* from raft_apply to apply, on the leader */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The inside of struct sr_core: the functions that its files call of each other, file by file.
- * state.h has the structs.
+ * Declares the functions that the core's files share, grouped by file. state.h has the structs.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_INTERNAL_H
 #define SR_NODE_CONSENSUS_CORE_INTERNAL_H
@@ -20,11 +19,11 @@ static inline bool sr_core_is_leader(const struct sr_core *core)
 
 /* core.c */
 void sr_core_fail(struct sr_core *core, const struct sr_err *err);
-void sr_core_raft_tick(struct sr_core *core); /* libraft's tick, and what must come before it */
+void sr_core_raft_tick(struct sr_core *core); /* runs the election tick, then libraft's */
 bool sr_core_send(struct sr_core *core, struct sr_core_peer *peer,
                   const Strongroom__Envelope *envelope, const struct sr_bytes *payload,
                   size_t payload_count);
-/* The term of an entry in libraft's memory; 0: it is not there. */
+/* Returns the term of an entry in libraft's memory, or 0 if it is not there. */
 uint64_t sr_core_term_of(const struct sr_core *core, uint64_t index);
 
 /* heap.c */
@@ -32,29 +31,29 @@ void sr_core_heap_init(void);
 
 /* members.c */
 struct sr_core_peer *sr_core_peer(struct sr_core *core, uint64_t member); /* NULL: unknown */
-/* The address that libraft knows for @member. Nobody connects to it. */
+/* Formats the placeholder address of @member in libraft. It is never dialed. */
 void sr_core_address(uint64_t member, char ret_address[24]);
-/* @member in libraft's configuration; NULL: it is not there. */
+/* Finds @member in libraft's configuration. NULL: not found. */
 const struct raft_server *sr_core_server(const struct sr_core *core, uint64_t member);
 enum sr_role sr_core_role(const struct sr_core *core, uint64_t member);
 bool sr_core_is_voter(const struct sr_core *core, uint64_t member);
 unsigned sr_core_voters(const struct raft_configuration *conf);
-/* @member among the desired ones; NULL: it is not there. */
+/* Finds @member among the desired members. NULL: not found. */
 const struct sr_core_member *sr_core_desired(const struct sr_core *core, uint64_t member);
 void sr_core_members_init(struct sr_core *core, const uint64_t *ids, size_t count);
-/* Make and free peers. Never call it while libraft is running a step. */
+/* Creates and frees peers. Must not be called while libraft is running a step. */
 void sr_core_members_update(struct sr_core *core);
 void sr_core_members_step(struct sr_core *core);
 
 /* membership.c */
 void sr_core_membership_step(struct sr_core *core);
-/* On the leader: whether @member has answered within an election timeout. */
+/* On the leader: whether @member has responded within an election timeout. */
 bool sr_core_is_responsive(struct sr_core *core, uint64_t member);
 /* Whether a quorum must not depend on @member although it responds: it is shutting down, its disk
- * is full or stalled, or it cannot stand for election yet. Only the leader knows this of others. */
+ * is full or stalled, or it cannot campaign yet. Only the leader knows this of other members. */
 bool sr_core_is_impaired(struct sr_core *core, uint64_t member);
-/* On the leader: whether @member responds, is not impaired, and lacks only a little of our log, all
- * of which is in memory. */
+/* On the leader: whether @member responds, is not impaired, and lacks only a few entries, all of
+ * which are in memory. */
 bool sr_core_caught_up(struct sr_core *core, uint64_t member);
 
 /* progress.c */
@@ -79,25 +78,26 @@ bool sr_core_rollback_can_vote_for(const struct sr_core *core, struct sr_log_pos
 bool sr_core_rollback_can_campaign(const struct sr_core *core);
 
 /* retention.c */
-/* @peer needs entry @needs, which is not in the log any more. */
+/* Holds the log for @peer, which needs a snapshot because entry @needs was released. */
 void sr_core_retention_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs);
 void sr_core_retention_step(struct sr_core *core);
-/* Up to where the log may be released; at most @index. */
+/* Returns the highest index, at most @index, up to which the log may be released. */
 uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index);
 void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *peer,
                              const Strongroom__SnapshotNeeded *message);
 
 /* election.c */
-void sr_core_election_tick(struct sr_core *core); /* call it before libraft's tick */
+void sr_core_election_tick(struct sr_core *core); /* call before libraft's tick */
 bool sr_core_sole_voter(const struct sr_core *core);
 void sr_core_election_higher_term(struct sr_core *core, uint64_t member, uint64_t term);
 void sr_core_election_step(struct sr_core *core);
-/* Whether to ask for votes even of members that believe they have a leader. */
+/* Whether vote requests should also disrupt members that have a leader. */
 bool sr_core_election_is_forced(const struct sr_core *core);
 void sr_core_election_clear_leader(struct sr_core *core);
-/* As a follower: go on to @term, unless that is past. Then give no further vote in the term. */
+/* On a follower: advances to @term if it is newer, and casts no further vote in the current
+ * term. */
 void sr_core_election_abstain(struct sr_core *core, uint64_t term);
-/* Gives libraft a request for this node's vote, whatever role this node has in its own log. */
+/* Passes a vote request to libraft, regardless of this node's role in its own log. */
 void sr_core_election_vote(struct sr_core *core, struct sr_core_peer *peer,
                            struct raft_message *request);
 
@@ -108,27 +108,28 @@ void sr_core_boot_close(struct sr_core *core);
 
 /* raft_io.c */
 void sr_core_io_init(struct sr_core *core);
-/* Whether the oldest write to the log has waited for the disk for SR_DISK_STALL_TIMEOUT_MS. */
+/* Whether the oldest log write has been pending for SR_DISK_STALL_TIMEOUT_MS. */
 bool sr_core_log_is_stalled(const struct sr_core *core);
-/* Make libraft's term and vote durable. */
+/* Persists libraft's term and vote. */
 int sr_core_write_vote(struct sr_core *core);
 
 /* fsm.c */
 void sr_core_fsm_init(struct sr_core *core);
 void sr_core_applies_drain(struct sr_core *core);
 void sr_core_applies_close(struct sr_core *core);
-/* How many entries and bytes wait between libraft and the state. */
+/* Returns the number of entries and bytes that libraft has released for apply but that are not
+ * applied yet. */
 void sr_core_backlog(const struct sr_core *core, size_t *ret_entries, size_t *ret_bytes);
 
 /* config_entries.c */
 void sr_core_changes_add(struct sr_core *core, uint64_t index, const void *data, size_t size);
-/* Forget entries from @index on: the log was cut off there. */
+/* Removes the entries from @index onward, after the log was truncated there. */
 void sr_core_changes_truncate(struct sr_core *core, uint64_t index);
-/* Whether entry @index, the next for the state, is a configuration. If so, the caller owns its
- * bytes. */
+/* Whether entry @index, the next to be applied, is a configuration. If so, the caller owns
+ * @ret_data. */
 bool sr_core_changes_take(struct sr_core *core, uint64_t index, struct sr_buf *ret_data);
-/* The index of the last configuration at or before @index. @index must not be before the last
- * entry that the state got. */
+/* Returns the index of the last configuration at or before @index, which must not precede the last
+ * entry passed to the state machine. */
 uint64_t sr_core_changes_last(const struct sr_core *core, uint64_t index);
 void sr_core_changes_close(struct sr_core *core);
 
@@ -137,7 +138,7 @@ void sr_core_encode(struct sr_core *core, const struct raft_message *message);
 /* How many entries of @append may be sent to @peer now. */
 unsigned sr_core_sendable(const struct sr_core *core, const struct sr_core_peer *peer,
                           const struct raft_append_entries *append);
-/* Send @append in as many frames as it takes. */
+/* Sends @append, split into as many frames as needed. */
 void sr_core_encode_append(struct sr_core *core, struct sr_core_peer *peer,
                            const struct raft_append_entries *append);
 /* raft_decode.c */
@@ -179,7 +180,7 @@ void sr_core_forwarded_free(struct sr_core_forwarded *forwarded);
 /* reads.c */
 void sr_core_reads_step(struct sr_core *core);
 void sr_core_reads_tick(struct sr_core *core);
-void sr_core_reads_term_changed(struct sr_core *core); /* the leader or the term is another one */
+void sr_core_reads_term_changed(struct sr_core *core); /* the leader or the term has changed */
 void sr_core_reads_link_lost(struct sr_core *core, uint64_t member);
 void sr_core_reads_applied(struct sr_core *core);
 void sr_core_reads_close(struct sr_core *core);
@@ -195,12 +196,12 @@ void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer 
 /* leases.c */
 void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal);
 void sr_core_leases_tick(struct sr_core *core);
-void sr_core_leases_promote(struct sr_core *core); /* this node leads now */
-/* On the leader: answer what @read asks. */
+void sr_core_leases_promote(struct sr_core *core); /* this node became the leader */
+/* On the leader: resolves the lease queries of @read. */
 void sr_core_leases_resolve(struct sr_core *core, struct sr_read *read);
-/* On a follower: add what @read asks to the question of the next round. False: it is full. */
+/* On a follower: adds the lease queries of @read to the next round. False: the round is full. */
 bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read);
-/* Whether @reply answers all of that question. */
+/* Whether @reply has a result for every lease query of the round. */
 bool sr_core_leases_reply_is_complete(const struct sr_core *core,
                                       const Strongroom__ReadIndexReply *reply);
 void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndexReply *reply);
@@ -212,7 +213,7 @@ void sr_core_lease_queries_close(struct sr_core_lease_queries *lease_queries);
 
 /* leadership.c */
 void sr_core_leadership_update(struct sr_core *core);
-/* Transfer leadership if that is wanted, as soon as it is possible. */
+/* Transfers leadership as soon as possible, if a transfer is needed. */
 void sr_core_leadership_step(struct sr_core *core);
 
 /* space.c */
@@ -240,23 +241,23 @@ int sr_core_metadata_unpack(struct sr_bytes data, struct sr_core_metadata *ret_m
                             struct sr_err *err);
 
 /* commits.c */
-/* Clients of @peer wait until @peer has applied @index. */
+/* Records that clients of @peer are waiting for it to apply @index. */
 void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index);
-/* Whether to send libraft's @append. If so, note what it tells @peer. */
+/* Whether to send libraft's @append. If so, records the commit index that it carries to @peer. */
 bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer *peer,
                                  const struct raft_append_entries *append);
-/* libraft wants to send @result to @peer. False: there is no need. */
+/* Whether to send libraft's @result to @peer. False: it is redundant. */
 bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_peer *peer,
                                     const struct raft_append_entries_result *result);
 void sr_core_commits_step(struct sr_core *core);
 
 /* log_conflict.c */
-/* Entry @index is committed here, but @peer has it with another term, @term. */
+/* Handles a conflict: entry @index is committed here, but @peer has it with another term, @term. */
 void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
                             uint64_t term);
 void sr_core_conflict_tick(struct sr_core *core);
 bool sr_core_is_committed(const struct sr_core *core, uint64_t index);
-/* The term in which entry @index is committed here; 0: not known. */
+/* Returns the term of entry @index if it is committed here, or 0 if unknown. */
 uint64_t sr_core_committed_term(const struct sr_core *core, uint64_t index);
 void sr_core_conflict_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
                                    const Strongroom__TermProbeReply *reply);

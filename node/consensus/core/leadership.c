@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who leads. Once a turn, libraft's state and term are compared with those of the turn before.
+ * Detects leadership changes and transfers leadership. In each iteration, libraft's state and term
+ * are compared with their previous values.
  *
- * Invariant: while this node leads, floor is at least the last index that its log had at its
- * election. Everything that was acknowledged before is at or below floor. The commit index may not
- * be that far yet. It gets there, because libraft adds a barrier at the election if anything is
- * uncommitted.
+ * Invariant: on the leader, floor is at least the last log index at the time of election, so every
+ * earlier acknowledged write is at or below floor. The commit index may still be lower, but reaches
+ * floor because libraft appends a barrier at election if any entry is uncommitted.
  */
 #include <inttypes.h>
 
@@ -20,7 +20,7 @@ static uint64_t leader_of(struct sr_core *core)
     return id;
 }
 
-/* When a leader steps down, libraft drops all requests from its queue. Check that it has. */
+/* Asserts that libraft emptied its request queue when the leader stepped down. */
 static void check_queue_empty(const struct sr_core *core)
 {
     const void *queue = &core->raft.legacy.pending;
@@ -41,8 +41,8 @@ static void become_leader(struct sr_core *core, uint64_t term)
         core->peers[i].awaited = 0;
         core->peers[i].lost = 0;
     }
-    sr_log(SR_LOG_INFO, "consensus", "this node leads", "term=%" PRIu64 " last_index=%" PRIu64,
-           term, core->floor);
+    sr_log(SR_LOG_INFO, "consensus", "became leader", "term=%" PRIu64 " last_index=%" PRIu64, term,
+           core->floor);
 }
 
 static void become_follower(struct sr_core *core)
@@ -52,8 +52,7 @@ static void become_follower(struct sr_core *core)
     for (size_t i = 0; i < core->peer_count; i++) {
         sr_core_catch_up_stop(&core->peers[i]);
     }
-    sr_log(SR_LOG_INFO, "consensus", "this node leads no more", "term=%" PRIu64,
-           core->observed_term);
+    sr_log(SR_LOG_INFO, "consensus", "lost leadership", "term=%" PRIu64, core->observed_term);
 }
 
 void sr_core_leadership_update(struct sr_core *core)
@@ -80,8 +79,8 @@ void sr_core_leadership_update(struct sr_core *core)
         if (leader != 0) {
             sr_count(&core->metrics->leader_changes, 1);
             if (!is_leader) {
-                sr_log(SR_LOG_INFO, "consensus", "follows", "leader=%016" PRIx64 " term=%" PRIu64,
-                       leader, term);
+                sr_log(SR_LOG_INFO, "consensus", "following new leader",
+                       "leader=%016" PRIx64 " term=%" PRIu64, leader, term);
             }
         } else {
             sr_log(SR_LOG_WARN, "consensus", "no leader", "term=%" PRIu64, term);
@@ -92,10 +91,9 @@ void sr_core_leadership_update(struct sr_core *core)
     core->leader = leader;
 }
 
-/* Transfer leadership to @member. libraft tells the member to stand for election when it next
- * answers, and does not repeat that. A member that lacks entries then ignores it. So we ask libraft
- * only when the member has all of our log. When it is close, we stop proposing, so that it gets
- * there. */
+/* Transfers leadership to @member. libraft sends TimeoutNow once, on the member's next response,
+ * and a member that lacks entries ignores it. The transfer therefore starts only when the member
+ * has the entire log. Once the member is close, proposals pause so that it can catch up. */
 static void transfer_to(struct sr_core *core, uint64_t member, const char *log_text)
 {
     struct sr_core_transfer_wait *wait = &core->transfer_wait;
@@ -119,8 +117,8 @@ static void transfer_to(struct sr_core *core, uint64_t member, const char *log_t
     }
 }
 
-/* Whether @peer may lead next: a voter that keeps its vote. With @as_learner, a voter that stays as
- * a learner will do, too. A leader that is removed may find no other. */
+/* Whether @peer may become the next leader: a voter that remains a voter. With @as_learner, a voter
+ * that is being demoted also qualifies, since a removed leader may have no other choice. */
 static bool can_be_transferee(const struct sr_core *core, const struct sr_core_peer *peer,
                               bool as_learner)
 {
@@ -129,7 +127,7 @@ static bool can_be_transferee(const struct sr_core *core, const struct sr_core_p
            (desired->voter || as_learner);
 }
 
-/* The voter with the longest log, if that reaches @min_index; 0: there is none. */
+/* Returns the voter with the longest log, if that reaches @min_index, or 0. */
 static uint64_t best_transferee(struct sr_core *core, raft_index min_index, bool as_learner)
 {
     uint64_t best = 0;
@@ -147,8 +145,8 @@ static uint64_t best_transferee(struct sr_core *core, raft_index min_index, bool
     return best;
 }
 
-/* Transfer leadership to the voter with the longest log, if that reaches @min_index. It takes over
- * soonest. libraft itself might choose a voter that is down. */
+/* Transfers leadership to the voter with the longest log, if that reaches @min_index, because it
+ * can take over soonest. libraft itself might choose a voter that is down. */
 static void transfer_leadership(struct sr_core *core, raft_index min_index, const char *log_text)
 {
     if (!sr_core_is_leader(core) || raft_transferee(&core->raft) != 0 ||
@@ -170,7 +168,7 @@ void sr_core_move_leader(struct sr_core *core, uint64_t member)
     core->move_deadline_ms = core->env.now_ns(core->env.arg) / 1000000u + SR_REQUEST_TIMEOUT_MS;
 }
 
-/* Transfer leadership as asked, but not to a voter that is down: libraft would take no proposals
+/* Performs a requested transfer, but not to a voter that is down: libraft would reject proposals
  * for an election timeout. */
 static void transfer_if_requested(struct sr_core *core)
 {
@@ -183,7 +181,7 @@ static void transfer_if_requested(struct sr_core *core)
         return;
     }
     if (peer->up && sr_core_is_voter(core, peer->id)) {
-        transfer_to(core, peer->id, "hands leadership over as asked");
+        transfer_to(core, peer->id, "transferring leadership on request");
     }
 }
 
@@ -191,13 +189,12 @@ void sr_core_leadership_step(struct sr_core *core)
 {
     core->transfer_wait.is_waiting = false;
     if (core->stepping_down || core->yielding || core->retiring) {
-        transfer_leadership(core, 0, "hands leadership over");
+        transfer_leadership(core, 0, "transferring leadership");
     } else if (sr_core_log_is_stalled(core)) {
-        /* No write is answered before our own log has it, so a member with a working disk should
-         * lead. If all disks hang, perhaps on one storage, nobody has more than we do, and we stay.
-         */
-        transfer_leadership(core, core->persisted + 1,
-                            "hands leadership over: its disk does not answer");
+        /* A write is acknowledged only once it is in the local log, so a member with a working disk
+         * should lead. If all disks stall, as with shared storage, no voter is ahead, and this node
+         * remains the leader. */
+        transfer_leadership(core, core->persisted + 1, "transferring leadership: disk stalled");
     } else {
         transfer_if_requested(core);
         sr_core_space_step(core);

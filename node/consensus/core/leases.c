@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The leader ends leases that have run out, and renews the others.
+ * Expires and renews leases on the leader.
  *
- * A renewal costs no log entry. It goes with a read: the round that finds the index also shows that
- * this node led when the round began (reads.c). So whoever leads next was elected after the client
- * asked. And a new leader lets every lease begin anew. Either way the lease lives for its whole TTL
- * from the time at which the client asked.
+ * A renewal needs no log entry. It is attached to a read round, which also proves that this node
+ * was the leader when the round started (reads.c). Any later leader was therefore elected after the
+ * client's request, and a new leader restarts the TTL of every lease. Either way, the lease lasts
+ * for its full TTL from the time of the request.
  *
- * Once the leader has proposed to end a lease, it does not renew it any more in this term. In
- * another term the proposal does nothing (storage/state/lease/lease.c). If it is in the log
- * already, the read index of the later leader lies behind it. So no client hears that a lease lives
- * which is about to end.
+ * Once the leader has proposed to expire a lease, it no longer renews that lease in this term. In
+ * any other term the proposal has no effect (storage/state/lease/lease.c), and if it is already in
+ * the log, the later leader's read index covers it. So a lease that is about to expire is never
+ * reported as alive.
  */
 #include <string.h>
 
@@ -18,7 +18,7 @@
 #include "node/consensus/core/internal.h"
 #include "proto/command.h"
 
-/* By now, the proposal has been applied or given up. */
+/* After this time, the proposal has been applied or has timed out. */
 #define EXPIRE_RETRY_MS (SR_REQUEST_TIMEOUT_MS + 1000)
 
 void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal)
@@ -31,7 +31,7 @@ void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal)
     sr_proposal_free(proposal);
 }
 
-/* Nobody waits for the answer. */
+/* Proposes the expiry of @lease. The result is ignored. */
 static void expire_lease(struct sr_core *core, const struct sr_lease *lease)
 {
     Strongroom__LeaseExpiry expiry = STRONGROOM__LEASE_EXPIRY__INIT;
@@ -90,7 +90,7 @@ static uint64_t query_lease(struct sr_core *core, int64_t id, bool renews)
                   : sr_lease_remaining_ms(store, id, core->now_ms);
 }
 
-/* ---- questions of this node's clients ---- */
+/* ---- queries from local clients ---- */
 
 void sr_core_leases_resolve(struct sr_core *core, struct sr_read *read)
 {
@@ -130,7 +130,7 @@ void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndex
     }
 }
 
-/* ---- questions of other members ---- */
+/* ---- queries from other members ---- */
 
 void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
                                const Strongroom__ReadIndex *message)

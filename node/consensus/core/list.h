@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A queue of items that embed a struct sr_msg, for one thread. Proposals and reads wait in such
- * lists. A list starts as zeros.
+ * A single-threaded FIFO queue of items that embed a struct sr_msg, used for pending proposals and
+ * reads. Initialize it to zero.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_LIST_H
 #define SR_NODE_CONSENSUS_CORE_LIST_H
@@ -36,7 +36,7 @@ static inline struct sr_msg *sr_core_list_pop(struct sr_core_list *list)
     return msg;
 }
 
-/* Move all of @more to the front of @list. */
+/* Moves all of @more to the front of @list. */
 static inline void sr_core_list_prepend(struct sr_core_list *list, struct sr_core_list *more)
 {
     if (more->head == NULL) {

@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A leader contradicts an entry that is committed here. One of the two logs is damaged, or somebody
- * lies. One member alone cannot tell who is wrong, so it asks the others.
+ * Handles a leader that contradicts a locally committed entry, which means that one of the two logs
+ * is corrupt or a member is faulty. This node cannot determine which, so it polls the others.
  *
- *   contradicted ─► doubt: this node ignores that leader, and asks all others
- *      ├─ most voters have what we have   ─► the leader is wrong: ignored until its link breaks
- *      ├─ most voters have something else ─► the node ends: this log is damaged, or they have lost
- *      │                                     what was acknowledged, and this is the last copy
- *      └─ too few of them answer          ─► asked again with each tick; there is no leader here
+ *   conflict ─► this node ignores that leader, and queries all other members
+ *      ├─ a majority agrees with this log ─► the leader is wrong: ignored until its link closes
+ *      ├─ a majority has another term     ─► the node exits: this log is corrupt, or the others
+ *      │                                     lost acknowledged writes and this is the last copy
+ *      └─ too few responses               ─► retried on every tick; this node has no leader
  *
- * A member can tell only the terms of entries that it has in memory. That is the newest part of the
- * log, where the messages of a new leader begin.
+ * A member can report terms only for entries in memory. Those are the most recent ones, where a new
+ * leader's messages start.
  */
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
 
-/* Stands for some other term: no real one is that high. */
+/* Stands for an unspecified different term; no real term is this high. */
 #define ANOTHER_TERM UINT64_MAX
 
-/* Everything that the state has is committed. After a start libraft does not know that, and its
- * commit index may also step back later. */
+/* Applied entries are always committed. libraft does not know that after a restart, and its commit
+ * index can also regress later. */
 bool sr_core_is_committed(const struct sr_core *core, uint64_t index)
 {
     return index <= core->raft.commit_index || index <= core->applies.applied ||
@@ -56,15 +56,17 @@ static void resolve_conflict(struct sr_core *core)
     }
     if (other > voters / 2) {
         struct sr_err err;
-        sr_err_set(&err, SR_DIVERGED,
-                   "entry %" PRIu64 " is committed here in term %" PRIu64
-                   ", but most members have another: this node's log is damaged, or they have lost"
-                   " that entry: keep this directory until it is known which",
-                   conflict->index, conflict->term);
+        sr_err_set(
+            &err, SR_DIVERGED,
+            "entry %" PRIu64 " is committed here in term %" PRIu64
+            ", but a majority has a different entry: either this node's Raft log is corrupt or the "
+            "others lost that entry; keep this data directory until the cause is known",
+            conflict->index, conflict->term);
         sr_core_fail(core, &err);
     } else if (same > voters / 2) {
         sr_log(SR_LOG_ERROR, "consensus",
-               "most members have this entry as it is here: who said otherwise is not heard",
+               "log conflict resolved: a majority agrees with this node; ignoring the conflicting "
+               "member",
                "index=%" PRIu64 " term=%" PRIu64, conflict->index, conflict->term);
         clear_conflict(core);
     }
@@ -73,12 +75,12 @@ static void resolve_conflict(struct sr_core *core)
 void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
                             uint64_t term)
 {
-    sr_check(sr_core_is_committed(core, index)); /* any other may well be replaced */
+    sr_check(sr_core_is_committed(core, index)); /* uncommitted entries may be replaced */
     sr_count(&core->metrics->log_conflicts, 1);
     sr_log(SR_LOG_ERROR, "consensus",
-           "a leader contradicts a committed entry: its log is damaged, or this one",
-           "member=%016" PRIx64 " index=%" PRIu64 " term=%" PRIu64 " there=%" PRIu64, peer->id,
-           index, sr_core_term_of(core, index), term);
+           "log conflict: the leader contradicts a committed entry; one of the two logs is corrupt",
+           "member=%016" PRIx64 " index=%" PRIu64 " term=%" PRIu64 " leader_entry_term=%" PRIu64,
+           peer->id, index, sr_core_term_of(core, index), term);
     if (core->conflict.index == 0) {
         core->conflict = (struct sr_core_conflict){index, sr_core_term_of(core, index)};
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * While the log grows, a mark stays behind after each 256 KiB or so. Between two marks a straight
- * line estimates how many bytes lie before an index.
+ * Records a sample about every 256 KiB of log, and interpolates linearly between samples to
+ * estimate the bytes before an index.
  */
 #include "node/consensus/core/log_samples.h"
 
@@ -44,7 +44,7 @@ void sr_log_samples_close(struct sr_log_samples *samples)
 void sr_log_samples_add(struct sr_log_samples *samples, size_t size)
 {
     struct sr_log_sample end = *last_of(samples);
-    /* The last mark moves with each entry. Once its stretch is full, a new mark begins. */
+    /* The last sample advances with each entry until its span is full; then a new one starts. */
     uint64_t span = samples->count < 2 ? 0 : end.bytes - samples->items[samples->count - 2].bytes;
     end.index++;
     end.bytes += size;
@@ -65,7 +65,7 @@ static uint64_t bytes_at(const struct sr_log_samples *samples, uint64_t index)
     }
     size_t high = 1;
     size_t count = samples->count - 1;
-    while (count > 0) { /* the first mark at or after index */
+    while (count > 0) { /* find the first sample at or after index */
         size_t half = count / 2;
         if (samples->items[high + half].index < index) {
             high += half + 1;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How many bytes of log lie behind an index. A mark is kept now and then, and straight lines
- * connect them. Decisions in bytes need this (when to take a snapshot, how much log to keep), since
- * libraft counts entries.
+ * Estimates the size of the log between two indexes. libraft counts entries, but snapshot frequency
+ * and log retention are decided in bytes.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_LOG_SAMPLES_H
 #define SR_NODE_CONSENSUS_CORE_LOG_SAMPLES_H
@@ -16,26 +15,25 @@ struct sr_log_sample {
 };
 
 struct sr_log_samples {
-    struct sr_log_sample
-        *items; /* ascending; the first: where the log was released; the last: its end */
+    struct sr_log_sample *items; /* ascending, from the release point to the last entry */
     size_t count;
     size_t capacity;
 };
 
-/* A log whose entries (first, last] take @bytes. */
+/* Initializes the samples for a log whose entries (first, last] occupy @bytes. */
 void sr_log_samples_init(struct sr_log_samples *samples, uint64_t first, uint64_t last,
                          uint64_t bytes);
 void sr_log_samples_close(struct sr_log_samples *samples);
-/* An entry of @size bytes is appended. */
+/* Records an appended entry of @size bytes. */
 void sr_log_samples_add(struct sr_log_samples *samples, size_t size);
-/* Entries from @index on are void. */
+/* Discards the entries from @index onward. */
 void sr_log_samples_truncate(struct sr_log_samples *samples, uint64_t index);
-/* Entries up to @index are gone. */
+/* Discards the entries up to @index. */
 void sr_log_samples_release(struct sr_log_samples *samples, uint64_t index);
-/* The bytes of all entries after @index. */
+/* Returns the size of all entries after @index. */
 uint64_t sr_log_samples_bytes_after(const struct sr_log_samples *samples, uint64_t index);
-/* The highest index that has at least @bytes of entries between it and @to. If there is none: where
- * the marks begin. */
+/* Returns the highest index that has at least @bytes of entries between it and @to, or the index of
+ * the first sample if there is none. */
 uint64_t sr_log_samples_index_before(const struct sr_log_samples *samples, uint64_t to,
                                      uint64_t bytes);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The log is made to fit the state in steps: term, entries, snapshot metadata. Each step looks
- * first whether it is needed, so that a crash in between is repaired by doing all of it again.
+ * Aligns the log with a state in three steps: term, entries, snapshot metadata. Each step is
+ * idempotent, so repeating all of them recovers from a crash in between.
  */
 #include "node/consensus/core/log_start.h"
 
@@ -9,7 +9,7 @@
 
 #include "node/consensus/core/internal.h"
 
-/* The index of the snapshot metadata; 0: there is none. */
+/* Reads the index of the snapshot metadata; 0 if there is none. */
 static int read_metadata_index(struct sr_raftlog *log, uint64_t *ret_index, struct sr_err *err)
 {
     struct sr_core_metadata metadata = {0};
@@ -31,19 +31,21 @@ int sr_log_check_bounds(const struct sr_raftlog_state *state, uint64_t metadata_
 {
     if (state->last_index < durable) {
         return sr_err_set(err, SR_CORRUPT,
-                          "the log ends at %" PRIu64 ", but the state has entries up to %" PRIu64
+                          "the Raft log ends at index %" PRIu64
+                          ", but the database has applied entries up to %" PRIu64
                           ": acknowledged writes are missing",
                           state->last_index, durable);
     }
     if (metadata_index > durable) {
         return sr_err_set(err, SR_CORRUPT,
-                          "the state ends at %" PRIu64 ", but the log was released up to %" PRIu64,
+                          "the database ends at index %" PRIu64
+                          ", but the Raft log was compacted up to %" PRIu64,
                           durable, metadata_index);
     }
     if (state->last_index < metadata_index || state->first_index > metadata_index + 1) {
         return sr_err_set(err, SR_CORRUPT,
-                          "the log has entries %" PRIu64 " to %" PRIu64
-                          ", which do not follow its manifest at %" PRIu64,
+                          "the Raft log has entries %" PRIu64 " to %" PRIu64
+                          ", which are not contiguous with its snapshot metadata at index %" PRIu64,
                           state->first_index, state->last_index, metadata_index);
     }
     return SR_OK;
@@ -66,7 +68,7 @@ int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *stat
     return status;
 }
 
-/* Whether the log holds the same entry as the point. Then all entries before it agree, too. */
+/* Whether the log contains the entry at @point, which implies that all earlier entries match. */
 static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                        const struct sr_store_point *point, bool *ret, struct sr_err *err)
 {
@@ -74,7 +76,7 @@ static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *st
     struct sr_raftlog_entry entry;
     *ret = false;
     if (state->first_index > point->index || state->last_index < point->index) {
-        /* Perhaps an earlier attempt, before a crash, made it begin after the point. */
+        /* An attempt interrupted by a crash may already have reset the log to the point. */
         *ret = state->first_index == point->index + 1 && state->last_index >= point->index;
         return SR_OK;
     }
@@ -89,7 +91,7 @@ static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *st
 static int put_metadata(struct sr_raftlog *log, const struct sr_store_point *point,
                         struct sr_err *err)
 {
-    uint8_t data[8]; /* as fsm_snapshot makes it */
+    uint8_t data[8]; /* as in fsm_snapshot */
     struct sr_buf packed = {0};
     struct sr_core_metadata metadata = {
         .index = point->index,
@@ -116,7 +118,8 @@ int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *st
     uint64_t index = 0;
     int status = SR_OK;
     if (point->index == 0 || point->term == 0 || point->configuration.size == 0) {
-        return sr_err_set(err, SR_INVALID, "the state at %" PRIu64 " has no term or configuration",
+        return sr_err_set(err, SR_INVALID,
+                          "the state at index %" PRIu64 " has no term or configuration",
                           point->index);
     }
     if (state->term < point->term) {

@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Whom the core talks to. There are four lists of members:
+ * Maintains the core's set of peers. There are four lists of members:
  *
- *   desired        what the cluster record wants, as the state has applied it. Before there is a
- *                  record: the members of the options
- *   configuration  libraft's, from the log. Only it says whose votes count. There may be two: the
- *                  newest, and the committed one, to which the log may still go back
- *   learned        those of a record newer than ours, as another member told it
- *   peers          everybody in any of these lists, except this node. We send to them and hear them
+ *   desired        the applied membership or, before there is one, the members in the options
+ *   configuration  libraft's, from the log; it alone determines whose votes count. There may be
+ *                  two: the latest, and the committed one, to which the log can still revert
+ *   learned        members of a newer membership that a peer sent
+ *   peers          the union of these lists, without this node; messages are exchanged with them
  *
- * Peers come and go only between turns, never while libraft runs. Tasks and batches refer to a peer
- * by its id. If it is gone by then, they find nobody.
+ * Peers are added and removed only between iterations, never while libraft runs. Tasks and batches
+ * refer to a peer by ID, so the lookup fails if the peer has been removed.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,7 +27,7 @@ struct sr_core_peer *sr_core_peer(struct sr_core *core, uint64_t member)
     return NULL;
 }
 
-/* Not the network address: that may change, and members may spell it differently. */
+/* The network address is unsuitable: it can change, and members may spell it differently. */
 void sr_core_address(uint64_t member, char ret_address[24])
 {
     snprintf(ret_address, 24, "m%" PRIu64, member);
@@ -118,7 +117,8 @@ static bool is_in(const struct raft_configuration *conf, uint64_t member)
     return false;
 }
 
-/* Hear whoever may lead by the committed configuration: a newer one may still be undone. */
+/* Includes the committed configuration: a newer one can be reverted, so its members may still
+ * lead. */
 static bool is_needed(const struct sr_core *core, uint64_t member)
 {
     bool learned = false;
@@ -187,7 +187,7 @@ void sr_core_set_learned(struct sr_core *core, const uint64_t *members, size_t c
     sr_core_members_update(core);
 }
 
-/* If libraft's configuration changes, one of its two indexes changes. */
+/* Every change of libraft's configuration changes one of its two indexes. */
 void sr_core_members_step(struct sr_core *core)
 {
     struct sr_core_members *members = &core->members;
@@ -205,7 +205,7 @@ void sr_core_members_step(struct sr_core *core)
         if (peer->went_down) {
             peer->went_down = false;
             peer->sent_last = 0;
-            peer->hinted = false; /* it may come back with another log */
+            peer->hinted = false; /* it may reconnect with a different log */
             peer->has_conflict = false;
             peer->reported_term = 0;
             sr_core_catch_up_stop(peer);
@@ -215,7 +215,7 @@ void sr_core_members_step(struct sr_core *core)
     }
 }
 
-/* Only noted: links may break while libraft is sending. */
+/* Only records the event, because a link can fail while libraft is sending. */
 void sr_core_link(struct sr_core *core, uint64_t member, bool up)
 {
     struct sr_core_peer *peer = sr_core_peer(core, member);

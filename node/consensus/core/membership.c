@@ -1,43 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The leader changes libraft's configuration, one change at a time, until it is what the cluster
- * record wants. Nothing is remembered between two changes: the two lists alone say what comes next.
- * So a new leader simply goes on.
+ * Reconciles libraft's configuration with the membership, one change at a time, on the leader. The
+ * next change depends only on those two lists, so a new leader simply continues.
  *
- *   not there ─add─► spare ─assign─► stand-by ─caught up, assign─► voter
+ *    absent ──add─► spare ─assign─► stand-by ─caught up, assign─► voter
  *       ▲                               │ ▲                          │
  *       └───────────── remove ──────────┘ └─────── assign ───────────┘
  *
- * "Spare" and "stand-by" are libraft's words. To everybody else, both are learners. A learner whom
- * the record wants as a voter becomes one when it has caught up. So a new member never makes a
- * majority harder to reach.
+ * "Spare" and "stand-by" are libraft's terms; elsewhere both are learners. A desired voter is
+ * promoted only when it has caught up, so a new member never makes a quorum harder to reach.
  *
  * Rules:
  *
- *   1. Before a change, an entry of this term is committed. Otherwise two leaders in a row could
- *      each change the configuration of the leader before them, and their majorities might not
- *      meet. libraft checks only that its own log has no unfinished change.
+ *   1. Before a change, an entry of this term is committed. Otherwise two successive leaders could
+ *      each change the configuration of their predecessor, and their quorums might not intersect.
+ *      libraft checks only that its own log has no uncommitted change.
  *   2. Before a change, this node has applied everything from before its election. Otherwise its
- *      list of desired members may be old, and a member that was removed would be added again.
- *   3. After a change of voters, a majority of them must be able to acknowledge entries now.
- *      Otherwise the change could not be committed, and the cluster would stand still.
- *   4. A leader never takes its own vote. It transfers leadership, and the next leader does it.
- *   5. Before a change that leaves one or two voters, the leader has the cluster record on disk.
- *      Otherwise it might need the other voter after a crash, and not know who that is.
+ *      desired members may be stale, and a removed member would be added again.
+ *   3. After a change of voters, a quorum of them must be able to acknowledge entries now.
+ *      Otherwise the change could not be committed, and the cluster would be unavailable.
+ *   4. A leader never demotes or removes itself. It transfers leadership, and its successor does.
+ *   5. Before a change that leaves one or two voters, the leader has the membership on disk.
+ *      Otherwise it might need the other voter after a crash, and be unable to identify it.
  *   6. Before a third voter is added, all entries are committed. Otherwise the leader and the new
  *      voter could commit them without the other voter, the only one that the leader's rollback
- *      check would ask. Proposals pause until then.
+ *      check would query. Proposals pause until then.
  */
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
 
-/* How long to wait after libraft has refused a change. */
+/* Delay after libraft rejects a change. */
 #define RETRY_MS 250
-/* How often to look whether there is something to do. */
+/* Interval between checks for a needed change. */
 #define POLL_INTERVAL_MS 20
-/* A member that lacks no more than this of our log has caught up. */
+/* A member that lags by no more than this has caught up. */
 #define CAUGHT_UP_ENTRIES 256
 #define CAUGHT_UP_BYTES   ((uint64_t)4 * 1024 * 1024)
 
@@ -48,7 +46,7 @@ struct step {
     int role;
 };
 
-/* ---- what we know of a member ---- */
+/* ---- member status ---- */
 
 bool sr_core_is_responsive(struct sr_core *core, uint64_t member)
 {
@@ -75,20 +73,20 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
     raft_index match = 0;
     const struct sr_core_peer *peer = sr_core_peer(core, member);
     if (peer != NULL && (peer->rollback.is_rolled_back || peer->lost != 0)) {
-        return false; /* libraft still counts entries that it has lost */
+        return false; /* libraft still counts entries that the member has lost */
     }
     if (!sr_core_is_responsive(core, member) ||
         raft_match_index(&core->raft, member, &match) != 0 || match == 0) {
         return false;
     }
-    /* The marks cover only the log that we still have. A member whose last entry is no longer in
-     * memory may lack any amount, and may need a snapshot. */
+    /* The samples cover only the retained log. A member whose last entry is no longer in memory may
+     * lag by any amount, and may need a snapshot. */
     return !sr_core_is_impaired(core, member) && sr_core_term_of(core, match) != 0 &&
            raft_last_index(&core->raft) - match <= CAUGHT_UP_ENTRIES &&
            sr_log_samples_bytes_after(&core->samples, match) <= CAUGHT_UP_BYTES;
 }
 
-/* Whether @member could acknowledge a new entry soon. A mere lag is no obstacle. */
+/* Whether @member could acknowledge a new entry soon. Lagging alone does not disqualify it. */
 static bool can_acknowledge(struct sr_core *core, uint64_t member)
 {
     return member == core->options.self ||
@@ -96,7 +94,7 @@ static bool can_acknowledge(struct sr_core *core, uint64_t member)
             sr_core_peer(core, member)->catch_up.state != SR_CATCH_UP_SNAPSHOT);
 }
 
-/* Rule 3, as if @member had a vote (@votes) or had none. */
+/* Checks rule 3, assuming that @member is a voter (@votes) or is not. */
 static bool would_have_quorum(struct sr_core *core, uint64_t member, bool votes)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
@@ -112,14 +110,14 @@ static bool would_have_quorum(struct sr_core *core, uint64_t member, bool votes)
     return responsive > voters / 2;
 }
 
-/* ---- what comes next ---- */
+/* ---- choosing the next change ---- */
 
 static bool should_vote(const struct sr_core_member *desired)
 {
     return desired != NULL && desired->voter;
 }
 
-/* Find a voter that should not be one: the record has it as a learner, or not at all. */
+/* Finds a voter that the membership lists as a learner, or not at all. */
 static struct step demote(struct sr_core *core, bool responding)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
@@ -151,7 +149,7 @@ static struct step promote(struct sr_core *core)
     return (struct step){0};
 }
 
-/* Find a change that does not touch the voters. */
+/* Finds a change that does not affect the voters. */
 static struct step next_learner_step(const struct sr_core *core)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
@@ -173,8 +171,8 @@ static struct step next_learner_step(const struct sr_core *core)
     return (struct step){0};
 }
 
-/* Voters that are down first: without them, a majority takes fewer. Voters that answer go
- * last, after those who replace them have come. */
+/* Unresponsive voters are demoted first, which shrinks the quorum. Responsive ones are demoted
+ * last, after their replacements have been promoted. */
 static struct step next_step(struct sr_core *core)
 {
     struct step step = demote(core, false);
@@ -193,23 +191,23 @@ static struct step next_step(struct sr_core *core)
     return step;
 }
 
-/* ---- doing it ---- */
+/* ---- making the change ---- */
 
 static void do_step(struct sr_core *core, const struct step *step)
 {
     struct raft *raft = &core->raft;
     struct raft_change *request = &core->members.request;
-    const char *what = "removes a member";
+    const char *what = "removing member";
     char address[sizeof(((struct sr_core_peer *)0)->address)];
     int failed = 0;
     switch (step->kind) {
     case ADD:
-        what = "adds a member";
+        what = "adding member";
         sr_core_address(step->member, address);
         failed = raft_add(raft, request, step->member, address, NULL);
         break;
     case ASSIGN:
-        what = step->role == RAFT_VOTER ? "gives a member its vote" : "makes a member a learner";
+        what = step->role == RAFT_VOTER ? "promoting member to voter" : "making member a learner";
         failed = raft_assign(raft, request, step->member, step->role, NULL);
         break;
     default:
@@ -223,11 +221,11 @@ static void do_step(struct sr_core *core, const struct step *step)
         return;
     }
     core->members.retry_ms = core->now_ms + RETRY_MS;
-    sr_log(SR_LOG_WARN, "consensus", "a change of members is put off",
+    sr_log(SR_LOG_WARN, "consensus", "membership change failed; will retry",
            "member=%016" PRIx64 " reason=\"%s\"", step->member, raft_strerror(failed));
 }
 
-/* Whether a change or a leadership transfer is under way. */
+/* Whether a change or a leadership transfer is in progress. */
 static bool busy(const struct sr_core *core)
 {
     const struct raft *raft = &core->raft;
@@ -263,8 +261,7 @@ static bool must_pause(const struct sr_core *core, const struct step *step)
            raft_match_index(raft, step->member, &match) != 0 || match < core->log_last;
 }
 
-/* Rules 1 and 2. Each leader begins with an entry of its own (batch.c), so this becomes true by
- * itself. */
+/* Rules 1 and 2. A new leader always appends an entry (batch.c), so this eventually holds. */
 static bool has_committed_in_term(const struct sr_core *core)
 {
     uint64_t committed_term = sr_core_term_of(core, raft_commit_index(&core->raft));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How far each member is. Only the leader knows. It tells everybody each second, and when a member
- * comes or goes, so that an operator can ask any node.
+ * Distributes the replication progress of each member, which only the leader knows. It broadcasts a
+ * report every second, and when a member goes up or down, so that an operator can query any node.
  */
 #include "node/consensus/core/internal.h"
 
@@ -17,7 +17,7 @@ static void add_member(struct sr_core *core, uint64_t member)
         }
     }
     if (progress->count == SR_MEMBERS_MAX) {
-        return; /* one on its way out, and as many as may be */
+        return; /* a full cluster, plus a member that is being removed */
     }
     struct sr_member_progress *one = &progress->members[progress->count++];
     const struct sr_core_peer *peer = sr_core_peer(core, member);
@@ -77,7 +77,7 @@ static void broadcast(struct sr_core *core)
     }
 }
 
-/* A new leader has heard nobody yet. It would call members down that are about to answer. */
+/* A new leader delays its report, or it would list members as down that are about to respond. */
 static bool awaits_responses(struct sr_core *core)
 {
     if (core->now_ms - core->progress.elected_ms >= core->options.election_timeout_ms) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What members say of themselves. The leader tells everybody each second how far each member is.
- * And each member reports what it found at a replica check.
+ * Defines two reports: the replication progress that the leader broadcasts every second, and the
+ * state hash that each member sends for a consistency check.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_PROGRESS_H
 #define SR_NODE_CONSENSUS_CORE_PROGRESS_H
@@ -9,24 +9,24 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The leader tells the progress each second. After this long it says nothing about now. */
+/* A progress report older than this is stale. The leader sends one every second. */
 #define SR_PROGRESS_AGE_MS_MAX 10000
 
-/* The role that a member has in libraft's configuration. The cluster record may want another. */
+/* A member's role in libraft's configuration. Its desired role in the membership may differ. */
 enum sr_role { SR_ROLE_NONE, SR_ROLE_LEARNER, SR_ROLE_VOTER };
 
 struct sr_member_progress {
     uint64_t id;
     enum sr_role role;
-    bool up;          /* the leader can talk to it */
-    bool caught_up;   /* it has nearly all of the log, and is not impaired (decision 0074) */
-    bool rolled_back; /* its log lacks what it once had: it has no vote until it has caught up */
-    uint64_t match_index;    /* it certainly has the log up to here */
-    uint64_t snapshot_bytes; /* of a snapshot that it is fetching */
-    uint64_t snapshot_total; /* 0: it fetches none */
+    bool up;                 /* it responds to the leader */
+    bool caught_up;          /* it has nearly all of the log, and is not impaired (decision 0074) */
+    bool rolled_back;        /* its log has lost entries: it has no vote until it has caught up */
+    uint64_t match_index;    /* its log is known to match up to here */
+    uint64_t snapshot_bytes; /* received so far of a snapshot */
+    uint64_t snapshot_total; /* 0: no snapshot transfer in progress */
 };
 
-/* The state hash of a member at a replica check (storage/state/cluster/cluster.h). */
+/* A member's state hash at a consistency check (storage/state/cluster/cluster.h). */
 struct sr_hash_report {
     uint64_t member;
     uint64_t index;

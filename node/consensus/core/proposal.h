@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What callers ask of consensus: to propose a command, or to find an index to read at. Each request
- * is one allocation that goes from mailbox to list, and its owner changes with it.
+ * Defines the two requests to consensus: a proposal and a read index request. Each is one
+ * allocation whose ownership moves with it from mailbox to list.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_PROPOSAL_H
 #define SR_NODE_CONSENSUS_CORE_PROPOSAL_H
@@ -13,15 +13,15 @@
 #include "base/buf.h"
 #include "base/mailbox.h"
 
-/* A command to be proposed. If propose succeeds, consensus owns it. */
+/* A command to propose. Consensus takes ownership if the propose call succeeds. */
 struct sr_proposal {
     struct sr_msg msg;
     uint64_t origin;
     uint64_t sequence;
     struct sr_buf command; /* packed strongroom.Command */
-    uint64_t deadline_ms;  /* consensus fills it in */
+    uint64_t deadline_ms;  /* set by consensus */
 };
-static inline void sr_proposal_free(struct sr_proposal *proposal) /* NULL is fine */
+static inline void sr_proposal_free(struct sr_proposal *proposal) /* accepts NULL */
 {
     if (proposal != NULL) {
         sr_buf_close(&proposal->command);
@@ -29,25 +29,25 @@ static inline void sr_proposal_free(struct sr_proposal *proposal) /* NULL is fin
     }
 }
 
-/* A question about a lease, and the leader's answer. */
+/* A lease query, and the leader's result. */
 struct sr_read_lease {
     int64_t id;
     uint64_t left_ms; /* see sr_lease_remaining_ms in storage/mvcc/lease/leases.h */
 };
 
-/* A linearizable read that needs an index. It can ask the leader about leases, too. */
+/* A request for the index of a linearizable read. It can also query or renew leases. */
 struct sr_read {
     struct sr_msg msg;
     uint64_t origin;
     uint64_t sequence;
-    uint64_t deadline_ms; /* this and the next: consensus fills them in */
+    uint64_t deadline_ms; /* this field and the next are set by consensus */
     uint64_t index;
     struct sr_read_lease *leases; /* owned */
     size_t lease_count;           /* at most SR_LEASE_QUERIES_MAX */
-    bool renews;                  /* let them begin anew, unless they have run out */
-    size_t position;              /* consensus fills it in: of the first one in its question */
+    bool renews;                  /* restart their TTL, unless they have expired */
+    size_t position;              /* set by consensus: offset of its first lease in the round */
 };
-static inline void sr_read_free(struct sr_read *read) /* NULL is fine */
+static inline void sr_read_free(struct sr_read *read) /* accepts NULL */
 {
     if (read != NULL) {
         sr_free(read->leases);

@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Frames become libraft's messages. libraft's own checks are assertions, and they are compiled out:
- * a message that breaks its rules would corrupt it silently. So such a message is refused here, and
- * counted. The link has proved who sent a message. What the message itself says about that is
- * ignored.
+ * Validates frames and converts them to libraft messages. libraft's own checks are assertions that
+ * are compiled out, so an invalid message would silently corrupt its state. Such messages are
+ * rejected and counted here. The sender is the authenticated peer of the link; any sender named in
+ * the message is not trusted.
  *
- * Four kinds of messages break no rule of Raft, and still are dropped or changed:
+ * Four kinds of messages are valid in Raft, but are still dropped or modified:
  *
- *   - A vote result when we are no candidate: libraft would read the wrong member of a union.
- *   - Entries that contradict committed ones: libraft would free them twice. Somebody's log is
- *     damaged, ours or the leader's. log_conflict.c finds out whose.
- *   - Entries beyond what we can apply now: they are cut off. What remains is a heartbeat, and the
- *     leader sends the entries again later.
- *   - Entries that begin before those we have in memory: libraft confuses what it has forgotten
- *     with what it never had, and would append entry 1 after entry 20. Everything up to our last
- *     snapshot is committed, so the leader has the same there. The message is made to begin after
- *     it.
+ * - A vote result on a non-candidate: libraft would read the wrong member of a union.
+ * - Entries that contradict committed ones: libraft would free them twice. Either this log or the
+ *   leader's is corrupt; log_conflict.c determines which.
+ * - Entries that exceed the apply backlog limit: they are dropped, leaving a heartbeat, and the
+ *   leader resends them later.
+ * - Entries that start before the in-memory log: libraft confuses compacted entries with missing
+ *   ones, and would append entry 1 after entry 20. Everything up to the last snapshot is committed
+ *   and so matches the leader's log. The message is trimmed to start after it.
  */
 #include "node/consensus/core/raft_decode.h"
 
@@ -28,7 +27,7 @@ static void decode_vote(struct sr_core *core, struct sr_core_peer *peer,
 {
     if (message->term == 0 || message->candidate_id != peer->id ||
         (message->last_log_index == 0) != (message->last_log_term == 0)) {
-        sr_core_reject_message(core, peer, "vote: term, candidate or last entry");
+        sr_core_reject_message(core, peer, "RequestVote: invalid term, candidate, or last entry");
         return;
     }
     struct raft_message vote = {.type = RAFT_REQUEST_VOTE};
@@ -52,11 +51,11 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RequestVoteResult *message)
 {
     if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
-        sr_core_reject_message(core, peer, "vote result: term or features");
+        sr_core_reject_message(core, peer, "RequestVote result: invalid term or features");
         return;
     }
     if (core->raft.state != RAFT_CANDIDATE && sr_core_guard_enabled(core, SR_GUARD_VOTE_RESULT)) {
-        return; /* late, as happens after every election */
+        return; /* late results are normal after an election */
     }
     if (!sr_core_rollback_can_campaign(core)) {
         return;
@@ -77,14 +76,14 @@ static void decode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__TimeoutNow *message)
 {
     if (message->term == 0 || (message->last_log_index == 0) != (message->last_log_term == 0)) {
-        sr_core_reject_message(core, peer, "timeout now: term or last entry");
+        sr_core_reject_message(core, peer, "TimeoutNow: invalid term or last entry");
         return;
     }
     if (!sr_core_rollback_can_campaign(core)) {
         return;
     }
     if (sr_core_sole_voter(core)) {
-        return; /* of a leader that has taken its own vote: it would skip the election */
+        return; /* sent by a demoted leader; libraft would skip the election */
     }
     struct raft_message now = {.type = RAFT_TIMEOUT_NOW};
     now.timeout_now = (struct raft_timeout_now){
@@ -95,7 +94,7 @@ static void decode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
     sr_core_deliver(core, peer, &now);
 }
 
-/* The term of a message for libraft; 0: it has none. */
+/* Returns the term of a Raft message, or 0 for any other message. */
 static uint64_t term_of(const Strongroom__Envelope *envelope)
 {
     switch (envelope->message_case) {
@@ -114,7 +113,7 @@ static uint64_t term_of(const Strongroom__Envelope *envelope)
     }
 }
 
-/* Whether to ignore the message: it is from a peer that we mistrust, as a leader or a candidate. */
+/* Whether the sender has a log conflict and is acting as a leader or candidate. */
 static bool is_ignored(const struct sr_core_peer *peer, const Strongroom__Envelope *envelope)
 {
     return peer->has_conflict &&
@@ -128,7 +127,7 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
     const Strongroom__Envelope *envelope = frame->envelope;
     uint64_t term = raft_current_term(&core->raft);
     if (term_of(envelope) > term && term_of(envelope) - term > SR_TERM_JUMP_MAX) {
-        sr_core_reject_message(core, peer, "a term that no elections have come to");
+        sr_core_reject_message(core, peer, "term is implausibly far ahead");
         return;
     }
     if (is_ignored(peer, envelope)) {
@@ -152,7 +151,7 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
         decode_timeout_now(core, peer, envelope->timeout_now);
         break;
     default:
-        sr_core_reject_message(core, peer, "unknown message");
+        sr_core_reject_message(core, peer, "unknown message type");
         break;
     }
 }

@@ -9,15 +9,15 @@
 
 /* ---- raft_decode_append.c ---- */
 
-/* Count a message of @peer that breaks a rule, and log @reason. */
+/* Counts an invalid message from @peer, and logs @reason. */
 void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer,
                             const char *reason);
-/* Give @message to libraft, as one from @peer. */
+/* Passes @message from @peer to libraft. */
 void sr_core_deliver(struct sr_core *core, struct sr_core_peer *peer, struct raft_message *message);
-/* Check @message, whose entries have their data in @payload, and deliver what libraft can take. */
+/* Validates @message, whose entry data is in @payload, and delivers what libraft can accept. */
 void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
                            const Strongroom__AppendEntries *message, struct sr_bytes payload);
-/* The same for a follower's answer. */
+/* The same for a follower's response. */
 void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *peer,
                                   const Strongroom__AppendEntriesResult *message);
 

@@ -11,15 +11,15 @@
 #include "node/consensus/core/raft_decode.h"
 #include "proto/budgets.h"
 
-/* A follower takes no more entries when its apply backlog is this many times its bounds. */
+/* A follower drops new entries while its apply backlog exceeds this multiple of the limits. */
 #define BACKLOG_FACTOR 4
 
 void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer,
                             const char *reason)
 {
     sr_count(&core->metrics->rejected_messages, 1);
-    sr_log(SR_LOG_ERROR, "consensus", "message refused", "member=%016" PRIx64 " reason=\"%s\"",
-           peer->id, reason);
+    sr_log(SR_LOG_ERROR, "consensus", "peer message rejected",
+           "member=%016" PRIx64 " reason=\"%s\"", peer->id, reason);
 }
 
 void sr_core_deliver(struct sr_core *core, struct sr_core_peer *peer, struct raft_message *message)
@@ -35,38 +35,38 @@ static const char *check_append(const struct sr_core *core,
     struct sr_reader reader = sr_reader_of(payload.data, payload.size);
     uint64_t term = message->prev_log_term;
     if (message->term == 0 || term > message->term) {
-        return "entries: term";
+        return "AppendEntries: invalid term";
     }
     if ((message->prev_log_index == 0) != (term == 0)) {
-        return "entries: previous index without previous term";
+        return "AppendEntries: previous index and previous term are inconsistent";
     }
     if (message->n_entries > SR_INFLIGHT_ENTRIES_MAX) {
-        return "entries: too many";
+        return "AppendEntries: too many entries";
     }
     if (message->term == raft_current_term(&core->raft) && core->raft.state == RAFT_LEADER) {
-        return "entries: a second leader in this term";
+        return "AppendEntries: second leader in this term";
     }
     for (size_t i = 0; i < message->n_entries; i++) {
         const Strongroom__Entry *entry = message->entries[i];
         struct sr_bytes data = sr_read_bytes(&reader, entry->length);
         if (entry->term < term || entry->term == 0 || entry->term > message->term) {
-            return "entries: term of an entry";
+            return "AppendEntries: invalid entry term";
         }
         if (entry->type < RAFT_COMMAND || entry->type > RAFT_CHANGE) {
-            return "entries: type of an entry";
+            return "AppendEntries: invalid entry type";
         }
         if (reader.failed || data.size > SR_BATCH_BYTES_MAX) {
-            return "entries: length of an entry";
+            return "AppendEntries: invalid entry length";
         }
         if (entry->type == RAFT_CHANGE && sr_core_configuration_check(data, NULL) != SR_OK) {
-            return "entries: configuration";
+            return "AppendEntries: invalid configuration";
         }
         term = entry->term;
     }
-    return sr_reader_left(&reader) == 0 ? NULL : "entries: payload";
+    return sr_reader_left(&reader) == 0 ? NULL : "AppendEntries: trailing bytes in payload";
 }
 
-/* Whether the entry is committed here with another term than @term. */
+/* Whether entry @index is committed here with a term other than @term. */
 static bool conflicts_with_committed(const struct sr_core *core, uint64_t index, uint64_t term)
 {
     uint64_t ours = index == 0 ? 0 : sr_core_term_of(core, index);
@@ -78,7 +78,7 @@ static bool detect_conflict(struct sr_core *core, struct sr_core_peer *peer,
 {
     if (message->term < raft_current_term(&core->raft) ||
         !sr_core_guard_enabled(core, SR_GUARD_COMMITTED)) {
-        return false; /* of the past: libraft refuses it before it looks */
+        return false; /* libraft rejects a stale term before it examines the entries */
     }
     uint64_t index = message->prev_log_index;
     uint64_t term = message->prev_log_term;
@@ -103,8 +103,8 @@ static bool overloaded(const struct sr_core *core)
            bytes > (size_t)BACKLOG_FACTOR * sr_budget(SR_BUDGET_APPLY);
 }
 
-/* Deliver the entries [from, to) of @message as a message of their own. libraft wants them in one
- * allocation. */
+/* Delivers the entries [from, to) of @message as a separate message. libraft requires their data in
+ * one allocation. */
 static void deliver_range(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__AppendEntries *message, size_t from, size_t to,
                           struct sr_reader *reader)
@@ -138,8 +138,8 @@ static void deliver_range(struct sr_core *core, struct sr_core_peer *peer,
     sr_core_deliver(core, peer, &request);
 }
 
-/* How many entries of @message to leave out, because libraft has dropped them from memory here.
- * SIZE_MAX: the message ends before what is in memory. */
+/* Returns how many entries of @message to skip because libraft has compacted them, or SIZE_MAX if
+ * the message ends before the in-memory log. */
 static size_t count_compacted(const struct sr_core *core, const Strongroom__AppendEntries *message)
 {
     const struct raft_trail *trail = &core->raft.trail;
@@ -153,8 +153,7 @@ static size_t count_compacted(const struct sr_core *core, const Strongroom__Appe
     return skip <= message->n_entries ? (size_t)skip : SIZE_MAX;
 }
 
-/* Deliver an empty message that begins after our last snapshot: the leader has the same up to
- * there. */
+/* Delivers an empty message that starts after the last snapshot, up to which the logs match. */
 static void deliver_known(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__AppendEntries *message)
 {
@@ -168,9 +167,9 @@ static void deliver_known(struct sr_core *core, struct sr_core_peer *peer,
     sr_core_deliver(core, peer, &request);
 }
 
-/* Before a new configuration, tell libraft what is committed already. It notes a configuration as
- * committed only if no newer one has arrived. Otherwise, if the new one were undone, libraft would
- * go back too far. */
+/* Delivers the commit index before a new configuration. libraft records a configuration as
+ * committed only if no newer one has arrived, and would otherwise revert too far if the new one
+ * were truncated. */
 static void commit_before_change(struct sr_core *core, struct sr_core_peer *peer,
                                  const Strongroom__AppendEntries *message, size_t from, size_t end,
                                  struct sr_reader *reader)
@@ -212,7 +211,7 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
     }
     size_t end = overloaded(core) ? from : message->n_entries;
     do {
-        /* libraft notes a configuration at the index of the message's first entry. */
+        /* libraft records a configuration at the index of the message's first entry. */
         size_t to = from + 1;
         while (to < end && (message->entries[to]->type != RAFT_CHANGE ||
                             !sr_core_guard_enabled(core, SR_GUARD_SPLIT_CHANGE))) {
@@ -225,8 +224,8 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
     } while (from < end && !core->failed);
 }
 
-/* @peer may have lost entries that it had acknowledged in this term. libraft takes its answer for a
- * late message, and sends nothing more. So @peer catches up from the log on disk. */
+/* Detects that @peer may have lost entries that it acknowledged in this term. libraft treats its
+ * response as stale and sends nothing more, so @peer catches up from the on-disk log. */
 static void detect_lost_entries(struct sr_core *core, struct sr_core_peer *peer,
                                 const Strongroom__AppendEntriesResult *message)
 {
@@ -247,19 +246,20 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
 {
     uint64_t term = raft_current_term(&core->raft);
     if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
-        sr_core_reject_message(core, peer, "result: term or features");
+        sr_core_reject_message(core, peer, "AppendEntries result: invalid term or features");
         return;
     }
     if (message->term == term && message->rejected != 0 &&
         message->last_log_index >= message->rejected) {
-        sr_core_reject_message(core, peer, "result: refused what it has");
+        sr_core_reject_message(core, peer,
+                               "AppendEntries result: last index is not below the rejected index");
         return;
     }
     if (message->term == term && sr_core_is_leader(core)) {
         peer->responded_ms = core->now_ms;
         peer->impaired = message->impaired;
         if (message->rejected != 0 || message->last_log_index >= peer->sent_last) {
-            peer->sent_last = 0; /* nothing is under way any more */
+            peer->sent_last = 0; /* nothing is in flight any more */
         }
         sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
         if (message->rejected == 0) {

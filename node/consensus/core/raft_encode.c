@@ -1,21 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * libraft's messages become frames. Everything is copied before the call returns.
+ * Converts libraft messages to frames. Everything is copied before the call returns. An
+ * AppendEntries that exceeds the frame size is split into several, each valid on its own.
  *
- * An AppendEntries that is larger than a frame becomes several. Each of them is valid by itself.
+ * In-flight entries are not resent. In the PROBE state, libraft repeats them with every heartbeat,
+ * and so on every tick, until the first response. Here the repeat becomes a heartbeat. Links
+ * preserve order, so the entries arrive first; if they are lost, the follower rejects a later
+ * message and libraft backs up.
  *
- * Entries that are already under way are not sent again. In its PROBE state, libraft repeats them
- * with every heartbeat until the first answer, and that is every tick. Here the repeat becomes a
- * heartbeat that begins after those entries. Links keep the order, so the entries arrive first. If
- * they do not, the follower refuses the heartbeat, and libraft steps back.
+ * A voter receives the entry that demotes or removes it only once that entry is committed.
+ * Otherwise it might be the only member with that entry after a crash. Having the longest log, it
+ * would vote for no other member, but as a non-voter it would not campaign either.
  *
- * A member that loses its vote gets the entry that takes it only once that entry is committed.
- * Otherwise it might be the only one that has the entry after a crash. Its log would be the
- * longest, so it would vote for nobody else. But it would also believe that it must not stand for
- * election itself.
- *
- * A learner gets the entry that promotes it only after two voters have stored that entry. The
- * rollback check asks only the voters, so one with an intact disk must know of each new voter.
+ * A learner receives the entry that promotes it only after two voters have stored that entry. The
+ * rollback check queries only voters, so one with an intact disk must know of each new voter.
  */
 #include "node/consensus/core/internal.h"
 
@@ -25,7 +23,7 @@ static bool send_simple(struct sr_core *core, struct sr_core_peer *peer,
     return sr_core_send(core, peer, envelope, NULL, 0);
 }
 
-/* One frame of the first @count entries of @append. */
+/* Sends the first @count entries of @append in one frame. */
 static bool send_entries(struct sr_core *core, struct sr_core_peer *peer,
                          const struct raft_append_entries *append, unsigned count)
 {
@@ -132,7 +130,7 @@ unsigned sr_core_sendable(const struct sr_core *core, const struct sr_core_peer 
     return append->n_entries;
 }
 
-/* libraft's own entries: without those under way. */
+/* Sends an AppendEntries from libraft, omitting the entries that are in flight. */
 static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
                           const struct raft_append_entries *from)
 {
@@ -180,7 +178,7 @@ static void encode_append_result(struct sr_core *core, struct sr_core_peer *peer
     Strongroom__AppendEntriesResult message = STRONGROOM__APPEND_ENTRIES_RESULT__INIT;
     message.term = result->term;
     message.rejected = result->rejected;
-    /* libraft does not set it in an answer to a leader of an older term. */
+    /* libraft leaves this unset in a response to a leader with a stale term. */
     message.last_log_index = result->term > peer->append_term ? 0 : result->last_log_index;
     message.features = result->features;
     message.capacity = result->capacity;
@@ -212,8 +210,8 @@ static void encode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
 {
     Strongroom__RequestVoteResult message = STRONGROOM__REQUEST_VOTE_RESULT__INIT;
     message.term = result->term;
-    /* libraft answers a pre-vote with the term of the question. A candidate in too old a term would
-     * never learn the new one. If it had the longest log, nobody else could be elected either. */
+    /* libraft responds to a pre-vote with the term of the request. A candidate with a stale term
+     * would never learn the new one, and if it had the longest log, no member could be elected. */
     if (result->pre_vote && !result->vote_granted &&
         raft_current_term(&core->raft) > result->term) {
         message.term = raft_current_term(&core->raft);
@@ -261,6 +259,6 @@ void sr_core_encode(struct sr_core *core, const struct raft_message *message)
         encode_timeout_now(core, peer, &message->timeout_now);
         break;
     case RAFT_INSTALL_SNAPSHOT:
-        break; /* raft_io.c keeps it back */
+        break; /* intercepted in raft_io.c */
     }
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * raft_io: what libraft asks of disk, network and clock. None of these functions returns an error
- * to libraft, which frees memory twice when one does. A failure ends the node instead. Until the
- * node is gone, nothing is written, sent or acknowledged any more.
+ * Implements raft_io, libraft's interface to disk, network, and clock. These functions never return
+ * an error, because libraft then double-frees memory. A failure stops the node instead, and nothing
+ * more is written, sent, or acknowledged before it exits.
  *
- * libraft calls truncate before every append, even when there is nothing to cut off. Only a call
- * that changes the log becomes an op. Appends complete in the order of their submission, and never
- * inside the call of append.
+ * libraft calls truncate before every append, even if there is nothing to remove; only a call that
+ * changes the log becomes an op. Appends complete in submission order, and never within the append
+ * call.
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
@@ -41,13 +41,13 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 
 static int io_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb recv)
 {
-    (void)msecs; /* we tick at our own, longer pace: see sr_core_start */
+    (void)msecs; /* the core uses its own, longer tick interval: see sr_core_start */
     core_of(io)->tick_cb = tick;
     core_of(io)->recv_cb = recv;
     return 0;
 }
 
-/* The log is born in boot.c, before there is a struct raft. */
+/* boot.c bootstraps the log, before there is a struct raft. */
 static int io_bootstrap(struct raft_io *io, const struct raft_configuration *conf)
 {
     (void)io;
@@ -55,9 +55,9 @@ static int io_bootstrap(struct raft_io *io, const struct raft_configuration *con
     return RAFT_CANTBOOTSTRAP;
 }
 
-/* One record has term and vote. libraft sets the vote right after the term, with no message in
- * between, so the first call writes both. This is the only place where the loop waits for the disk:
- * libraft answers the candidate as soon as this returns. */
+/* Term and vote share one record. libraft sets the vote directly after the term, with no message in
+ * between, so the first call writes both. This is the only place where the loop blocks on the disk:
+ * libraft responds to the candidate as soon as this returns. */
 int sr_core_write_vote(struct sr_core *core)
 {
     uint64_t term = raft_current_term(&core->raft);
@@ -66,10 +66,10 @@ int sr_core_write_vote(struct sr_core *core)
         return 0;
     }
     sr_check(term > core->term ||
-             (term == core->term && core->voted_for == 0)); /* one vote a term */
+             (term == core->term && core->voted_for == 0)); /* one vote per term */
     struct sr_err err;
     if (core->env.set_vote(core->env.arg, term, voted_for, &err) != SR_OK) {
-        sr_err_prefix(&err, "record term %llu", (unsigned long long)term);
+        sr_err_prefix(&err, "failed to persist term %llu", (unsigned long long)term);
         sr_core_fail(core, &err);
         return 0;
     }
@@ -97,12 +97,12 @@ static int io_send(struct raft_io *io, struct raft_io_send *request,
     struct sr_core_peer *peer = sr_core_peer(core, message->server_id);
     if (peer != NULL && !core->failed) {
         if (message->type == RAFT_INSTALL_SNAPSHOT) {
-            sr_core_catch_up_wanted(core, peer); /* the log on disk usually has what is missing */
+            sr_core_catch_up_wanted(core, peer); /* the on-disk log usually has the entries */
         } else {
             sr_core_encode(core, message);
         }
     }
-    cb(request, 0); /* everything was copied; a lost message is libraft's to repeat */
+    cb(request, 0); /* everything was copied; libraft resends lost messages */
     return 0;
 }
 
@@ -149,7 +149,7 @@ static int io_truncate(struct raft_io *io, raft_index index)
     if (index > core->log_last) {
         return 0;
     }
-    /* Entries that are cut off do not become durable, whenever their write completes. */
+    /* Truncated entries must not count as durable when their write completes. */
     for (struct sr_core_op *op = core->ops; op != NULL; op = op->next) {
         op->last = op->last < index ? op->last : index - 1;
     }
@@ -196,12 +196,11 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing,
                            struct raft_io_snapshot_put *request,
                            const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb)
 {
-    (void)trailing; /* the log on disk is released by bytes, in snapshots.c */
+    (void)trailing; /* snapshots.c releases the on-disk log by size */
     return sr_core_snapshots_put(core_of(io), snapshot, request, cb);
 }
 
-/* libraft asks for the content of a snapshot that it wants to send. It gets an empty one, since our
- * send never sends snapshots. */
+/* Returns an empty snapshot for libraft to send, since io_send never transmits snapshots. */
 static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *request,
                            raft_io_snapshot_get_cb cb)
 {
@@ -250,7 +249,7 @@ void sr_core_io_init(struct sr_core *core)
 {
     core->io = (struct raft_io){
         .version = 2,
-        .capacity = 0, /* not used: the threshold is 0, admission control is ours */
+        .capacity = 0, /* unused: the threshold is 0, and the core does admission control */
         .impl = core,
         .init = io_init,
         .close = io_close,

@@ -1,29 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Linearizable reads: from which index on may a read be served?
+ * Determines the index that must be applied before a linearizable read is served (ReadIndex).
  *
- *   waiting ─► asked: one round at a time ─► ready: until that index is applied here ─► answered
+ *   waiting ─► in flight: one round at a time ─► ready: until the index is applied here ─► done
  *
- * On the leader, a round takes the larger of floor and commit index. Then it asks every voter
- * whether our term is still the newest. A voter that says yes had not durably voted in a later term
- * when the round began. If a majority says yes, nobody else can have been elected before the round
- * began, and nobody else can have acknowledged anything. The floor (leadership.c) covers what
- * earlier leaders have acknowledged and our commit index does not show yet.
+ * On the leader, a round takes the larger of floor and the commit index, and then has the voters
+ * confirm that its term is still current. A voter that confirms had not durably voted in a later
+ * term when the round started. If a quorum confirms, no other leader can have been elected, or have
+ * acknowledged a write, before the round started. The floor (leadership.c) covers writes
+ * acknowledged by earlier leaders that the commit index does not include yet. Until the next tick,
+ * further rounds probe only the same quorum; if one of its members fails, reads wait for that tick.
  *
- * On a follower, a round is one ReadIndex to the leader. Reads that arrive during a round wait for
- * the next one: an index that was found before a read began proves nothing for it.
+ * On a follower, a round is one ReadIndex request to the leader. Reads that arrive during a round
+ * wait for the next one, because an index determined before a read started is not valid for it.
  *
- * The question has the follower's term, which is a yes for the follower's own reads: they began
- * before it. Where leader and follower are a majority, the leader needs no round for them.
+ * The request carries the follower's term, which counts as a confirmation for the follower's own
+ * reads, since they started before it was sent. If the leader and that follower form a quorum, the
+ * leader needs no round for them.
  *
- * An index counts during one term only. The floor may lie on entries that no majority has. A later
- * leader may replace them, and then nothing reaches that index before somebody writes again. So
- * with each new term or leader, all reads ask anew.
+ * An index is valid for one term only. The floor may cover entries that no quorum has. A later
+ * leader may replace them, and the log then does not reach that index until the next write. All
+ * reads are therefore restarted when the term or leader changes.
  */
 #include "node/consensus/core/internal.h"
 #include "node/consensus/core/reads_internal.h"
 
-/* How long to wait after a refusal. The member that we take for the leader does not lead. */
+/* Delay after the presumed leader rejects a request. */
 #define RETRY_MS 20
 
 static struct sr_read *read_of(struct sr_msg *msg)
@@ -59,7 +61,7 @@ void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
 {
     sr_check(core->reads.is_in_flight);
     struct sr_core_reads *reads = &core->reads;
-    /* Never use a lower index than an earlier round of this term, so that ready stays in order. */
+    /* Never use a lower index than an earlier round of this term, so that ready stays sorted. */
     reads->ready_index = index > reads->ready_index ? index : reads->ready_index;
     for (struct sr_msg *msg = sr_core_list_pop(&reads->in_flight); msg != NULL;
          msg = sr_core_list_pop(&reads->in_flight)) {
@@ -85,7 +87,7 @@ void sr_core_reads_abort_round(struct sr_core *core)
     sr_core_list_prepend(&reads->waiting, &reads->in_flight);
 }
 
-/* ---- a round of a follower ---- */
+/* ---- rounds on a follower ---- */
 
 static bool send_read_index(struct sr_core *core, struct sr_core_peer *leader)
 {
@@ -104,7 +106,7 @@ static bool send_read_index(struct sr_core *core, struct sr_core_peer *leader)
     return sr_core_send(core, leader, &envelope, NULL, 0);
 }
 
-/* Move reads into the round. Their leases must fit into its question. */
+/* Moves as many reads into the round as its limit on lease queries allows. */
 static void collect_reads(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
@@ -145,9 +147,9 @@ void sr_core_reads_step(struct sr_core *core)
     }
 }
 
-/* ---- what the others say ---- */
+/* ---- messages from peers ---- */
 
-/* A peer asks for an index. Only its newest question counts. */
+/* Queues a peer's ReadIndex request, replacing any earlier one that is still waiting. */
 void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *peer,
                                   const Strongroom__ReadIndex *message)
 {
@@ -157,7 +159,7 @@ void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *pee
         return;
     }
     if (peer->read_in_flight && peer->read_round == round) {
-        return; /* asked again; the round under way will answer it */
+        return; /* a retransmission; the current round will respond to it */
     }
     peer->read_waiting = true;
     peer->read_round_waiting = round;
@@ -180,12 +182,12 @@ void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
     sr_core_reads_set_index(core, reply->index, reply);
 }
 
-/* Answer at once, in order with libraft's messages. Our term is durable already. */
+/* Responds immediately, in order with libraft's messages. The term is already durable. */
 void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
                                 const Strongroom__TermProbe *probe)
 {
     if (probe->entry == 0 && core->rollback.is_waiting) {
-        return; /* this node may have forgotten a later term */
+        return; /* a rollback may have erased a later term */
     }
     Strongroom__TermProbeReply reply = STRONGROOM__TERM_PROBE_REPLY__INIT;
     reply.round = probe->round;
@@ -226,7 +228,7 @@ void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
     }
 }
 
-/* ---- time ---- */
+/* ---- timeouts ---- */
 
 static void expire(struct sr_core *core, struct sr_core_list *list)
 {
@@ -242,8 +244,8 @@ static void expire(struct sr_core *core, struct sr_core_list *list)
     *list = kept;
 }
 
-/* Ask again with each tick, since questions and answers may be lost. Any answer to this round
- * counts. The leader asks everybody then, and so learns who answers first now. */
+/* Retransmits on every tick, since messages can be lost; any response to this round counts. The
+ * leader then probes all voters, and so finds out which currently respond fastest. */
 void sr_core_reads_tick(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;

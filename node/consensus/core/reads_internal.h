@@ -9,21 +9,21 @@
 
 /* ---- reads.c ---- */
 
-/* The round has found @index for all reads in it. @reply: of the leader; NULL: we lead. */
+/* Assigns @index to all reads of the round. @reply is the leader's, or NULL on the leader. */
 void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
                              const Strongroom__ReadIndexReply *reply);
-/* The round has failed: its reads wait for the next one. */
+/* Requeues the reads of a failed round. */
 void sr_core_reads_abort_round(struct sr_core *core);
 
 /* ---- reads_leader.c ---- */
 
-/* Refuse the question @round of @peer. */
+/* Rejects request @round of @peer. */
 void sr_core_reads_reject(struct sr_core *core, struct sr_core_peer *peer, uint64_t round);
-/* Ask the voters that have not confirmed our term in this round, unless they are spared. */
+/* Probes the voters that have not confirmed the term in this round, unless they are skipped. */
 void sr_core_reads_probe(struct sr_core *core);
-/* Refuse all peers that wait for an index. */
+/* Rejects the pending requests of all peers. */
 void sr_core_reads_reject_peers(struct sr_core *core);
-/* One turn on the leader: begin a round if anybody waits, and finish one that is confirmed. */
+/* On the leader: finishes a confirmed round, and starts one if reads are waiting. */
 void sr_core_reads_leader_step(struct sr_core *core);
 
 #endif

@@ -42,8 +42,9 @@ static void send_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t
     struct sr_buf *left = peer->leases_in_flight.ids;
     sr_core_lease_queries_resolve(core, &peer->leases_in_flight);
     if (left[0].size + left[1].size > 0) {
-        /* The leases were looked up now, so the index must cover all that is applied by now.
-         * Otherwise the follower takes a lease that was just removed for one just granted. */
+        /* The leases were just looked up, so the index must cover everything applied by now.
+         * Otherwise the follower could mistake a lease that was just removed for one just
+         * granted. */
         index = read_index(core);
     }
     reply.index = index;
@@ -83,7 +84,7 @@ static bool has_waiters(const struct sr_core *core)
     return waits;
 }
 
-/* The question that waits, if there is one, becomes the one to answer. */
+/* Moves the peer's waiting request, if any, into the current round. */
 static void take_request(struct sr_core_peer *peer)
 {
     peer->read_in_flight = peer->read_waiting;
@@ -116,9 +117,8 @@ static void start_round(struct sr_core *core)
     sr_core_reads_probe(core);
 }
 
-/* Whether we are a majority with @requester, or if that is NULL, with those who confirmed this
- * round.
- */
+/* Whether this node forms a quorum with @requester or, if that is NULL, with the voters that
+ * confirmed this round. */
 static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requester)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
@@ -180,7 +180,7 @@ void sr_core_reads_leader_step(struct sr_core *core)
 {
     sr_check(sr_core_is_leader(core));
     struct sr_core_reads *reads = &core->reads;
-    /* sr_core_leadership_update ran before in this turn, so floor belongs to this term. */
+    /* sr_core_leadership_update ran earlier in this iteration, so floor is of this term. */
     if (reads->is_in_flight && reads->term != raft_current_term(&core->raft)) {
         sr_core_reads_abort_round(core);
         sr_core_reads_reject_peers(core);

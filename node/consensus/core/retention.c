@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The leader keeps its log for a follower that takes a snapshot.
+ * Holds the leader's log for a follower that is receiving a snapshot.
  *
- *   fetch finds nothing ─► snapshot needed, said each second ─► follower installs one
- *     the log is kept from what is durable here on                 │
+ *   entry not in the log ─► SnapshotNeeded, sent every second ─► follower installs a snapshot
+ *     the log is held from the local durable index                 │
  *         │                                                        ▼
- *         ├── too many bytes, too long: given up, begins anew  catches up from its point on
- *         └── what the follower has is in memory: done ◄───────────┘
+ *         ├── size or time limit: hold aborted, start over     catches up from the snapshot index
+ *         └── follower reaches the in-memory log: done ◄───────────┘
  *
- * The follower takes the snapshot of this node, from now on. So the snapshot does not end before
- * the kept log begins. The kept log takes disk space, hence the bounds. Retention ends with the
- * term: the next leader finds out by itself what a follower needs.
+ * The follower fetches the snapshot from this node after the hold starts, so there is no gap
+ * between the snapshot and the held log. The hold is limited because it uses disk space. It is
+ * released when the term ends; the next leader determines for itself what a follower needs.
  */
 #include <inttypes.h>
 
@@ -51,7 +51,7 @@ void sr_core_retention_start(struct sr_core *core, struct sr_core_peer *peer, ui
         retention->index = durable == 0 ? 1 : durable;
         retention->since_ms = core->now_ms;
         sr_count(&core->metrics->followers_beyond_log, 1);
-        sr_log(SR_LOG_WARN, "consensus", "a follower needs an image: the log is held for it",
+        sr_log(SR_LOG_WARN, "consensus", "follower needs a snapshot; holding the Raft log for it",
                "member=%016" PRIx64 " needs_index=%" PRIu64 " held_from=%" PRIu64, peer->id, needs,
                retention->index);
     }
@@ -73,16 +73,16 @@ static void abort_if_over_limit(struct sr_core *core, struct sr_core_peer *peer)
     }
     sr_count(&core->metrics->log_holds_aborted, 1);
     sr_log(SR_LOG_ERROR, "consensus",
-           "a follower has not caught up in time: the log is not held for it any longer",
+           "follower did not catch up within the limits; releasing the Raft log held for it",
            "member=%016" PRIx64 " held_bytes=%" PRIu64 " held_ms=%" PRIu64, peer->id, bytes, ms);
     end_retention(peer);
     if (peer->catch_up.state == SR_CATCH_UP_SNAPSHOT) {
-        peer->catch_up.state = SR_CATCH_UP_WANTED; /* finds nothing, and all begins anew */
+        peer->catch_up.state = SR_CATCH_UP_WANTED; /* the fetch will fail and start a new hold */
         peer->catch_up.next = peer->hint + 1;
     }
 }
 
-/* Whether libraft can go on after entry @match: it must know the term of that entry. */
+/* Whether libraft can continue after entry @match, for which it must know that entry's term. */
 static bool is_in_memory(const struct sr_core *core, uint64_t match)
 {
     return sr_core_term_of(core, match == 0 ? 1 : match) != 0;
@@ -92,7 +92,7 @@ static void update_retention(struct sr_core *core, struct sr_core_peer *peer)
 {
     raft_index match = 0;
     if (raft_match_index(&core->raft, peer->id, &match) == 0 && is_in_memory(core, match)) {
-        sr_log(SR_LOG_INFO, "consensus", "a follower with an image has caught up",
+        sr_log(SR_LOG_INFO, "consensus", "follower caught up after a snapshot",
                "member=%016" PRIx64 " index=%" PRIu64, peer->id, (uint64_t)match);
         sr_core_catch_up_stop(peer);
         end_retention(peer);
@@ -119,7 +119,7 @@ void sr_core_retention_step(struct sr_core *core)
     }
 }
 
-/* Keep one entry more: its term is needed to send the next one. */
+/* Retains one extra entry, whose term is needed to send the next one. */
 uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index)
 {
     for (size_t i = 0; i < core->peer_count; i++) {

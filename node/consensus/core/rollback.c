@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The rollback check, which every member runs when it starts (decision 0025; the model is
- * docs/models/rollback.pml). A member cannot tell whether its disk has lost votes or acknowledged
+ * Detects a rolled-back data directory at startup (decision 0025; the model is
+ * docs/models/rollback.pml). A member cannot know whether its disk has lost votes or acknowledged
  * entries, so it assumes that it has:
  *
  *   1. It neither follows nor votes until every other voter has reported its term and log.
@@ -9,9 +9,9 @@
  *   3. It votes only for a log that is as up to date as the best reported one, the *floor*, until
  *      its own log is.
  *
- * The timeout ends the wait of rule 1, and then that of rule 3. If a member remembers more than
- * this one has, the rollback is certain. That member's log position is then stored as a *finding*,
- * a floor that survives timeouts and restarts.
+ * The timeout ends the wait of rule 1, and then that of rule 3. If a peer recorded more for this
+ * member than it now has, the rollback is certain. That peer's log position is then stored as a
+ * *finding*, a floor that survives timeouts and restarts.
  */
 #include <inttypes.h>
 
@@ -78,7 +78,7 @@ static size_t list_voters(const struct sr_core *core, uint64_t ret[SR_CORE_VOTER
     return count;
 }
 
-/* Only reports that answer the new round count from now on. */
+/* Starts a new round. Only reports that echo it count from now on. */
 static void start_round(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
@@ -129,13 +129,13 @@ static void store_finding(struct sr_core *core, uint64_t member, struct sr_log_p
     struct sr_err err;
     core->rollback.finding = (struct sr_rollback_finding){member, position};
     if (core->env.set_finding(core->env.arg, &core->rollback.finding, &err) != SR_OK) {
-        sr_err_prefix(&err, "record the result of the rollback check");
+        sr_err_prefix(&err, "failed to persist the result of the rollback check");
         sr_core_fail(core, &err);
     }
 }
 
 /* Terms only grow, and acknowledged entries stay during their term. So an intact disk is never
- * behind what another member remembers from before this start. */
+ * behind what a peer recorded for this member before this start. */
 static bool detect_rollback(struct sr_core *core, const struct sr_core_peer *peer,
                             const Strongroom__RollbackCheck *report)
 {
@@ -156,8 +156,8 @@ static bool detect_rollback(struct sr_core *core, const struct sr_core_peer *pee
     return true;
 }
 
-/* A voter that the timeout skipped returns with entries that the cluster has replaced. No member
- * can tell whether they were acknowledged. */
+/* Detects a voter, skipped by the timeout, that returns with entries that the cluster has replaced.
+ * No member can determine whether they were acknowledged. */
 static void detect_discarded_entries(struct sr_core *core, const struct sr_core_peer *peer,
                                      struct sr_log_position last)
 {
@@ -315,7 +315,7 @@ static void advance_check(struct sr_core *core)
         check->since_ms = core->now_ms;
     }
     if (is_isolated(core)) {
-        check->since_ms = core->now_ms; /* a timeout would give up safety and gain nothing */
+        check->since_ms = core->now_ms; /* a timeout would sacrifice safety and gain nothing */
     } else if (core->leader_contact_ms > check->since_ms) {
         check->since_ms = core->leader_contact_ms;
     }

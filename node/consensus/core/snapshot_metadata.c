@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the log keeps of libraft's last snapshot:
+ * Encodes and decodes the metadata of libraft's last snapshot, which is stored with the log:
  *
  *   format u8 = 1, index u64, term u64, configuration index u64,
  *   length u32 and configuration (libraft's encoding), length u32 and data
@@ -33,20 +33,22 @@ int sr_core_metadata_unpack(struct sr_bytes data, struct sr_core_metadata *ret_m
     metadata.configuration = sr_read_bytes(&reader, sr_read_u32(&reader));
     metadata.data = sr_read_bytes(&reader, sr_read_u32(&reader));
     if (reader.failed || sr_reader_left(&reader) > 0) {
-        return sr_err_set(err, SR_CORRUPT, "log manifest: %zu bytes are not one", data.size);
+        return sr_err_set(err, SR_CORRUPT, "snapshot metadata: invalid length of %zu bytes",
+                          data.size);
     }
     if (format != METADATA_FORMAT) {
-        return sr_err_set(err, SR_FORMAT, "log manifest: format %u is not known", format);
+        return sr_err_set(err, SR_FORMAT, "snapshot metadata: unknown format %u", format);
     }
     if (metadata.index == 0 || metadata.term == 0 || metadata.configuration_index == 0 ||
         metadata.configuration_index > metadata.index) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "log manifest: index %llu, term %llu, configuration %llu",
-                          (unsigned long long)metadata.index, (unsigned long long)metadata.term,
-                          (unsigned long long)metadata.configuration_index);
+        return sr_err_set(
+            err, SR_CORRUPT,
+            "snapshot metadata: invalid index %llu, term %llu, or configuration index %llu",
+            (unsigned long long)metadata.index, (unsigned long long)metadata.term,
+            (unsigned long long)metadata.configuration_index);
     }
     if (sr_core_configuration_check(metadata.configuration, err) != SR_OK) {
-        return sr_err_prefix(err, "log manifest");
+        return sr_err_prefix(err, "snapshot metadata");
     }
     *ret_metadata = metadata;
     return SR_OK;

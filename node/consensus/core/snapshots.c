@@ -1,28 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Snapshots as libraft sees them. They let libraft forget entries, and then the log on disk. The
- * state itself is not copied: only metadata is written.
+ * Takes libraft snapshots, which allow the log to be compacted in memory and then on disk. Only
+ * metadata is written; the state is not copied.
  *
  *   enough bytes ─► libraft's snapshot ─► held until the state is durable up to its index
- *     ─► metadata written to the log ─► libraft drops its memory up to it, less a trailing stretch
+ *     ─► metadata written to the log ─► libraft drops entries up to it, except trailing ones
  *     ─► segments beyond log_retention_bytes or log_retention_entries are released
  *
- * Bytes decide when, not entries as in libraft: the sizes of our entries differ by a factor of
- * 100,000. The trailing stretch is never empty. Otherwise a follower that is one entry behind would
- * need a snapshot at once.
+ * The threshold is in bytes, not in entries as in libraft, because entry sizes vary by a factor of
+ * 100,000. At least one trailing entry is kept; otherwise a follower that is one entry behind would
+ * need a snapshot.
  */
 #include <string.h>
 
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
 
-/* Metadata that found no space on the disk waits this long. Writing it frees space in the end. */
+/* Delay before retrying a metadata write on a full disk. The write eventually frees space. */
 #define RETRY_MS 1000
-/* Much log is released in steps. While a disk discards the blocks of a deleted file, syncs wait. */
+/* The log is released in steps, because syncs stall while a disk discards a deleted file's
+ * blocks. */
 #define RELEASE_STEP_BYTES ((size_t)16 * 1024 * 1024)
 #define RELEASE_PAUSE_MS   100
 
-/* Whether libraft's memory has entries that are to be forgotten. */
+/* Whether libraft's memory still has entries that must be truncated. */
 static bool has_entries_to_truncate(const struct sr_core *core)
 {
     return core->raft.trail.offset < core->snapshots.truncate_index;
@@ -37,11 +38,11 @@ static bool is_snapshot_due(const struct sr_core *core)
            core->options.snapshot_bytes;
 }
 
-/* Refuse two kinds of snapshots. On a follower, the commit index may step back, even before the
- * last snapshot. libraft's threshold then wraps around, and it asks for a snapshot at the older
- * index. Also, libraft notes a configuration one step after it has applied it. A snapshot in
- * between would have the configuration before that. If the log were released up to there, a restart
- * would begin with the wrong members. */
+/* Declines two kinds of snapshots. On a follower, the commit index can regress, even to before the
+ * last snapshot; libraft's threshold then wraps around, and it requests a snapshot at the older
+ * index. Also, libraft records a configuration one step after applying it, so a snapshot in between
+ * would have the previous one. If the log were released up to there, the node would restart with
+ * the wrong members. */
 bool sr_core_snapshots_wanted(const struct sr_core *core)
 {
     const struct raft *raft = &core->raft;
@@ -84,7 +85,7 @@ int sr_core_snapshots_put(struct sr_core *core, const struct raft_snapshot *snap
     return 0;
 }
 
-/* The last entry that may be released. What is kept before the snapshot is within both bounds. */
+/* Returns the last entry that may be released, so that the retained log is within both limits. */
 static uint64_t releasable(const struct sr_core *core)
 {
     uint64_t last = core->snapshots.index;
@@ -109,7 +110,7 @@ static void release_log(struct sr_core *core)
     }
     uint64_t index = sr_core_retention_limit(core, releasable(core));
     if (snapshots->unfinished != 0 && snapshots->unfinished < index) {
-        index = snapshots->unfinished; /* or it would never end while clients write fast */
+        index = snapshots->unfinished; /* otherwise it would never finish under heavy writes */
     }
     snapshots->unfinished = 0;
     if (index <= snapshots->released) {
@@ -128,7 +129,7 @@ enum sr_truncate_status sr_core_truncate_log(struct sr_core *core, uint64_t inde
     struct sr_core_snapshots *snapshots = &core->snapshots;
     snapshots->truncate_index = index;
     if (has_entries_to_truncate(core)) {
-        /* It takes a new snapshot, and the last entry of a snapshot stays. */
+        /* This requires a new snapshot, and the last entry of a snapshot is retained. */
         return core->log_last > index && core->log_last > snapshots->index
                    ? SR_TRUNCATE_PENDING
                    : SR_TRUNCATE_NEEDS_ENTRY;
@@ -157,7 +158,7 @@ void sr_core_snapshots_step(struct sr_core *core)
     if (!snapshots->submitted && durable && core->now_ms >= snapshots->not_before_ms) {
         struct sr_core_task *task = snapshots->task;
         snapshots->submitted = true;
-        snapshots->task = NULL; /* the env's until done */
+        snapshots->task = NULL; /* owned by the environment until done */
         core->env.task_submit(core->env.arg, task);
     }
 }
@@ -208,8 +209,9 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
         core->snapshots.unfinished = task->index;
         core->snapshots.resume_ms = core->now_ms + RELEASE_PAUSE_MS;
     } else if (task->status != SR_OK) {
-        sr_err_prefix(&task->err,
-                      task->kind == SR_CORE_METADATA ? "write log manifest" : "release log");
+        sr_err_prefix(&task->err, task->kind == SR_CORE_METADATA
+                                      ? "failed to write snapshot metadata"
+                                      : "failed to compact the Raft log");
         sr_core_fail(core, &task->err);
     } else if (task->kind == SR_CORE_METADATA) {
         metadata_done(core);
@@ -217,7 +219,7 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
         core->snapshots.released = task->index;
         core->snapshots.releasing = false;
         sr_log_samples_release(&core->samples, task->index);
-        release_log(core); /* what has become old meanwhile */
+        release_log(core); /* entries that became releasable in the meantime */
     }
     sr_core_task_free(task);
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A leader whose disk is full transfers leadership: it can take no more commands, and other members
- * may have room.
+ * Transfers leadership when the leader's disk is full, since it cannot accept commands and other
+ * members may have space.
  *
- * If its log is full, it chooses a voter whose log has what ours could not take, since that one has
- * more room. If all disks are full, whoever came furthest stays the leader. If its state is full,
- * it chooses a voter whose log has everything. Nobody can tell whether the state of that voter is
- * full, too. So this node waits until it has led for a while.
+ * If the log is full, the target is a voter that has stored entries that the leader could not, and
+ * so has more space. If all disks are full, the member with the longest log remains the leader. If
+ * the store is full, the target is a voter with the entire log. Its store may be full too, which
+ * the leader cannot know, so the transfer waits for a grace period.
  */
 #include <inttypes.h>
 
@@ -18,7 +18,7 @@
 #define GRACE_PERIOD_MS 2000
 #define RETRY_MS        1000
 
-/* Whether the state has no space, so that nothing is proposed any more. */
+/* Whether the store is out of space and the backlog has grown enough to block proposals. */
 static bool state_blocks(const struct sr_core *core)
 {
     size_t entries = 0;
@@ -30,7 +30,7 @@ static bool state_blocks(const struct sr_core *core)
     return entries >= SR_APPLY_ENTRIES_MAX || bytes >= sr_budget(SR_BUDGET_APPLY);
 }
 
-/* The voter with the longest log, if that reaches @min_index; 0: there is none. */
+/* Returns the voter with the longest log, if that reaches @min_index, or 0. */
 static uint64_t best_voter(struct sr_core *core, raft_index min_index)
 {
     uint64_t best = 0;
@@ -64,8 +64,8 @@ void sr_core_space_step(struct sr_core *core)
     uint64_t best =
         best_voter(core, core->log_full ? core->persisted + 1 : raft_last_index(&core->raft));
     if (best != 0 && raft_transfer(&core->raft, &core->transfer, best, NULL) == 0) {
-        sr_log(SR_LOG_WARN, "consensus", "hands leadership over: its disk is full",
-               "member=%016" PRIx64, best);
+        sr_log(SR_LOG_WARN, "consensus", "transferring leadership: disk full", "member=%016" PRIx64,
+               best);
         space->not_before_ms = core->now_ms + RETRY_MS;
     }
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tasks that may block, run on the worker's thread: read old entries, write snapshot metadata,
- * release old log.
+ * Runs the core's blocking tasks on the worker thread: reading old entries, writing snapshot
+ * metadata, and releasing old segments.
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
@@ -29,8 +29,8 @@ static int fetch_one(struct sr_core_task *task, struct sr_raftlog *log, uint64_t
     return SR_OK;
 }
 
-/* Read entries from task->index on. If the log ends, the fetch ends without an error. It is an
- * error if the first entry, or the one before it, is missing. */
+/* Reads entries from task->index onward, stopping at the end of the log. Fails if the first entry,
+ * or the one before it, is missing. */
 static int fetch_entries(struct sr_core_task *task, struct sr_raftlog *log)
 {
     struct sr_buf scratch = {0};

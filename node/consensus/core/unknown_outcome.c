@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Batches that went to the leader and got no answer, mostly because the link broke. The leader's
- * log may hold them or not, and the leader may be dead. They wait until the log tells.
+ * Resolves forwarded batches that got no reply, usually because the link failed. The leader may or
+ * may not have appended them, and may be down, so they wait until the log shows their outcome.
  *
- *   lost ─ its entry is applied ──────────────────────► done: the state answers
- *        ─ an entry of a later term is applied first ─► it never will be: own again
- *        ─ its time is up ────────────────────────────► TIMED_OUT_LEADER, outcome unknown
+ *   lost ─ its entry is applied ──────────────────────► done: apply posts the results
+ *        ─ an entry of a later term is applied first ─► it never will be: requeued
+ *        ─ it times out ──────────────────────────────► TIMED_OUT_LEADER, outcome unknown
  *
- * The second case is safe. The leader takes a batch only in the term that the batch names, so its
- * entry has that term. Terms in a log never go down. So no entry of this term follows an applied
- * entry of a later term, and all entries before it have been applied already. Each new leader
- * begins with an entry of its own, so the wait is as long as the election.
+ * The second case is safe. The leader accepts a batch only in the term that the batch names, so its
+ * entry has that term. Terms in a log never decrease, so no entry of this term follows an applied
+ * entry of a later term, and all earlier entries have already been applied. Each new leader appends
+ * an entry of its own, so the wait lasts only as long as the election.
  *
- * While the same leader stays, only the link was bad. Then a batch that did not arrive waits until
- * its time is up.
+ * If only the link failed and the leader is unchanged, a batch that did not arrive waits until it
+ * times out.
  */
 #include <string.h>
 
@@ -30,8 +30,8 @@ void sr_core_unknown_outcome_link_lost(struct sr_core *core, uint64_t member)
     }
 }
 
-/* Whether an entry is @batch. All commands of a batch share one entry, and each command is unique.
- * So it is enough to look for the first one. */
+/* Whether an entry contains @batch. All commands of a batch share one entry and each command is
+ * unique, so checking the first is enough. */
 static bool entry_contains(const uint8_t *data, size_t size, const struct sr_core_batch *batch)
 {
     const struct sr_proposal *first = sr_container(batch->proposals.head, struct sr_proposal, msg);
@@ -39,7 +39,7 @@ static bool entry_contains(const uint8_t *data, size_t size, const struct sr_cor
     struct sr_batch_reader reader;
     struct sr_bytes command;
     if (sr_batch_open(&reader, data, size, NULL) != SR_OK) {
-        return false; /* it is no batch: the state ignores it, too */
+        return false; /* not a batch: the state machine skips it too */
     }
     while (sr_batch_next(&reader, &command)) {
         if (sr_bytes_equal(command, wanted)) {
@@ -49,9 +49,9 @@ static bool entry_contains(const uint8_t *data, size_t size, const struct sr_cor
     return false;
 }
 
-/* The latest batch comes first in the list. So earlier commands stand before later ones again. Look
- * at all batches, not only at lost ones: the leader's answer may get lost while the link stays up.
- * If the entry were not recognised now, the batch would later seem never to have happened. */
+/* The list is newest first, so prepending restores the order of the commands. All batches are
+ * checked, not only lost ones, because a reply can be lost while the link stays up. If the entry
+ * were not recognized now, the batch would later appear never to have been applied. */
 void sr_core_unknown_outcome_applied(struct sr_core *core, uint64_t term, const uint8_t *data,
                                      size_t size)
 {
@@ -61,7 +61,7 @@ void sr_core_unknown_outcome_applied(struct sr_core *core, uint64_t term, const 
         if (batch->proposals.head == NULL || term < batch->term) {
             continue;
         }
-        if (term > batch->term) { /* also if placed: its index lies behind this entry */
+        if (term > batch->term) { /* even if appended: its index is after this entry */
             sr_core_list_prepend(&core->batches.own, &batch->proposals);
         } else if (!batch->appended && entry_contains(data, size, batch)) {
             sr_core_batch_committed(core, batch);

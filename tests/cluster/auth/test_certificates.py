@@ -78,9 +78,9 @@ def test_certificates_that_end_soon_are_told(dated):
     dated.go_to(GOOD_FOR - 20)
     assert days_left(node, "peer") == 19
     status, page = admin(node, "/readyz?verbose")
-    assert status == 200 and "[!]the certificate of the client port ends in 19 days\n" in page
-    wait_for(lambda: "the certificate of the peer port ends in 19 days" in node.log(), "a warning")
-    assert "the certificate of the client port ends in 19 days" in dated.strongroom("status").stdout
+    assert status == 200 and "[!]the certificate of the client port expires in 19 days\n" in page
+    wait_for(lambda: "the certificate of the peer port expires in 19 days" in node.log(), "a warning")
+    assert "the certificate of the client port expires in 19 days" in dated.strongroom("status").stdout
     assert any("peer port" in warning for warning in dated.members()["warnings"])
     dated.go_to(GOOD_FOR - 14.1)
     assert Page(dated, env=node.environment).answers["tls"]["verdict"] == "ok"  # by the node's clock
@@ -99,7 +99,7 @@ def test_new_certificates_are_taken_without_a_restart(dated):
     for node in dated.nodes:
         wait_for(lambda node=node: min(days_left(node, "client"), days_left(node, "peer")) > 2000,
                  "new files to be taken, by one port after the other")
-    assert "going on with the old" in dated.nodes[0].log()
+    assert "keeping the previous ones" in dated.nodes[0].log()
     assert "[!]" not in admin(dated.nodes[0], "/readyz?verbose")[1]
     make_again(dated, "app")
     dated.go_to(GOOD_FOR + 5)  # the old ones have ended

@@ -143,13 +143,13 @@ def test_check_and_reload_reject_what_members_or_clients_would(node):
     for port, certificate, reason in [
             ("peer", OURS.node("n1", [SERVER]), "clientAuth"),
             ("peer", Authority("servers", OURS, [SERVER]).node("n1"), "clientAuth"),
-            ("peer", SIBLING.node("n1"), "the CA refuses"),
+            ("peer", SIBLING.node("n1"), "fails verification against the CA"),
             ("peer", revoked, "is revoked"),
             ("client", OURS.node("n1", [CLIENT]), "serverAuth"),
             ("client", OURS.node("n1", key_use="key_agreement"), "digitalSignature"),
-            ("client", OURS.node("n1", address="127.0.0.2"), "does not name 127.0.0.1"),
+            ("client", OURS.node("n1", address="127.0.0.2"), "is not valid for 127.0.0.1"),
             ("client", OURS.node("n1", curve=ec.SECP256K1), "TLS 1.3 handshake"),
-            ("client", Authority("expired", OURS, days=-1).node("n1"), "not valid now")]:
+            ("client", Authority("expired", OURS, days=-1).node("n1"), "expired or not yet valid")]:
         certificate.write(node.dir / "new")
         settings = {f"{port}.tls.certificate": node.dir / "new.crt", f"{port}.tls.private_key": node.dir / "new.key",
                     f"{port}.tls.crl": node.dir / "crl"}
@@ -165,14 +165,14 @@ def test_a_renewal_without_client_auth_is_reported_before_and_after_a_restart(no
     node.cluster.start()
     assert metric(node, "certificate_check_failed") == 0
     OURS.node("n1", [SERVER]).write(node.cluster.pki.path("n1"))
-    wait_for(lambda: any("going on with the old" in line and "clientAuth" in line
+    wait_for(lambda: any("keeping the previous ones" in line and "clientAuth" in line
                          for line in node.log().splitlines()), "the new files to be rejected")
     assert metric(node, "certificate_check_failed") == 1
-    assert not any("took new files" in line and "port=peer" in line for line in node.log().splitlines())
+    assert not any("reloaded TLS files" in line and "port=peer" in line for line in node.log().splitlines())
     node.kill()
     node.cluster.start()
     wait_for(lambda: metric(node, "certificate_check_failed") == 1, "the fault of the files in use")
-    assert "will reject the files in use" in node.log()
+    assert "will reject the TLS files in use" in node.log()
     OURS.node("n1").write(node.cluster.pki.path("n1"))
     reload(node, {})
     wait_for(lambda: metric(node, "certificate_check_failed") == 0, "the check to pass")

@@ -77,7 +77,7 @@ def test_a_list_that_has_expired(node, expired):
         assert bool(connect(good, port)) == (expired == "warn") and not connect(lost, port)
     assert is_served(before)
     if expired == "warn":
-        assert "revocation list of the peer port has ended" in cluster.strongroom("status").stdout
+        assert "revocation list of the peer port has expired" in cluster.strongroom("status").stdout
         page = Page(cluster, env=node.environment)
         for port in ("client", "peer", "admin"):
             page.says("tls", "attention", f"A revocation list of n1 {port} has expired.")
@@ -105,7 +105,7 @@ def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
     cluster.pki.make("revoke", cluster.pki.path(f"{follower.name}.crt"))
     for node in others:
         reload(node, {**slow, "peer.tls.crl": cluster.pki.path("ca.crl")})
-    wait_for(lambda: any("other side is no longer trusted" in node.log() for node in others), "its end")
+    wait_for(lambda: any("the peer's certificate is no longer trusted" in node.log() for node in others), "its end")
     for node in others:
         reload(node, {})
     wait_for(lambda: cluster.can_read(follower), "the snapshot")
@@ -150,15 +150,15 @@ def test_files_that_were_refused_never_come_into_force(node):
     fingerprint = x509.load_pem_x509_crl(pki.read("ca.crl")).fingerprint(SHA256()).hex()
     wait_for(lambda: fingerprint in str(audited.search(cluster)), "the list in the audit")
     (node.dir / "crl").write_bytes(older)
-    assert "older than the one in force" in reload(node, settings, check=False)["error"]
+    assert "older than the one in use" in reload(node, settings, check=False)["error"]
     cluster.strongroom("key", "rotate", "data")
-    wait_for(lambda: "going on with the old" in node.log().partition("stopped; restarting")[2], "a new start")
+    wait_for(lambda: "keeping the previous ones" in node.log().partition("stopped; restarting")[2], "a new start")
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     assert connect(good, node.client_port) and not connect(lost, node.client_port)
     pki.node("n2")
     for source, to in (("ca.crl", node.dir / "crl"), ("n2.crt", pki.path("n1.crt")), ("n2.key", pki.path("n1.key"))):
         shutil.copy(pki.path(source), to)
-    wait_for(lambda: "does not name this node" in node.log(), "another node's pair to be refused")
+    wait_for(lambda: "not valid for this node's name" in node.log(), "another node's pair to be refused")
 
 
 def test_a_sealed_node_takes_a_list_that_revokes_its_own_certificate(node):
@@ -169,7 +169,7 @@ def test_a_sealed_node_takes_a_list_that_revokes_its_own_certificate(node):
     own, good = (node.cluster.tls_context(name, alpn=()) for name in ("n1", "app"))
     wait_for(lambda: connect(own, node.admin_port), "its admin port")
     node.cluster.pki.make("revoke", node.cluster.pki.path("n1.crt"))
-    wait_for(lambda: "took new files" in node.log(), "the list")
+    wait_for(lambda: "reloaded TLS files" in node.log(), "the list")
     assert connect(good, node.admin_port) and not connect(own, node.admin_port)
     assert node.stop() == 0
 

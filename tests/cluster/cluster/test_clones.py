@@ -8,7 +8,7 @@ import time
 from harness.cluster import STRONGROOMD, free_port, to_yaml, wait_for
 from harness.workload import Workload
 
-TOLD = "two nodes run as one member: was its machine cloned?"
+TOLD = "duplicate member detected; the machine may have been cloned"
 
 
 def clone(node):
@@ -37,7 +37,7 @@ def test_a_clone_is_told_and_does_not_tear_down_links(cluster):
         try:
             for node in others:
                 wait_for(lambda node=node: TOLD in node.log(), "the clone to be noticed")
-            wait_for(lambda: "another node runs as member" in (there / "log").read_text(),
+            wait_for(lambda: "another node is also running as member" in (there / "log").read_text(),
                      "the clone to be told")
             links = [node.log().count("link up") for node in others]
             time.sleep(4)

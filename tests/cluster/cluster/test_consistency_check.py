@@ -52,7 +52,7 @@ def test_the_odd_one_is_named_and_does_not_serve(checked):
         result = checked.etcdctl("alarm", "list", nodes=others)
         return result.stdout.strip()
     assert wait_for(alarms, "the alarm") == f"memberID:{odd_id} alarm:CORRUPT"
-    wait_for(lambda: "it does not serve" in odd.log(), "it to say so")
+    wait_for(lambda: "node quarantined" in odd.log(), "it to say so")
     with pytest.raises(grpc.RpcError) as refused:
         read(odd)
     assert refused.value.code() == grpc.StatusCode.UNAVAILABLE

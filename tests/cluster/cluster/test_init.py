@@ -135,7 +135,7 @@ def test_check_of_dates(one_node, shift):
     libraries = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
     if not libraries or is_sanitized():
         pytest.skip("needs libfaketime, and a build without sanitizers")
-    assert "not valid now" in findings(one_node.nodes[0], "env", f"LD_PRELOAD={libraries[0]}",
+    assert "expired or not yet valid" in findings(one_node.nodes[0], "env", f"LD_PRELOAD={libraries[0]}",
                                        f"FAKETIME={shift}")
 
 
@@ -145,7 +145,7 @@ def test_check_of_name_and_chain(one_node):
     for kind in ("crt", "key"):
         os.replace(other.path(f"n2.{kind}"), one_node.pki.path(f"n1.{kind}"))
     found = findings(one_node.nodes[0])
-    assert "does not name this node" in found and "the CA refuses" in found
+    assert "not valid for this node's name" in found and "fails verification against the CA" in found
 
 
 def test_check_of_a_stopped_node(one_node):
@@ -179,7 +179,7 @@ def test_check_takes_no_common_name_for_the_name(one_node):
     pki = one_node.pki
     subprocess.run(["openssl", "req", "-x509", "-key", pki.path("n1.key"), "-subj", "/CN=n1", "-out", "cn"], check=True)
     os.replace("cn", pki.path("n1.crt"))
-    assert "does not name this node" in findings(one_node.nodes[0])
+    assert "not valid for this node's name" in findings(one_node.nodes[0])
 
 
 def test_check_compares_clocks(tmp_path):

@@ -97,7 +97,7 @@ def test_one_claim_does_not_wait_for_another(patient):
     freeze(others)
     waiting.ask(node, token)
     refusal = ask(leader, node, b"0" * 64)
-    assert b"no place waits for this token" in refusal[REFUSAL], refusal
+    assert b"no member slot matches this token" in refusal[REFUSAL], refusal
     assert not waiting.has_answer()
     # It is told to come again.
     answer = waiting.answer()
@@ -121,12 +121,12 @@ def test_what_is_no_request_is_refused(settled):
     with pytest.raises((AssertionError, OSError)):
         asker.receive()
     asker.close()
-    wait_for(lambda: "a message of kind 1 where a request is expected" in first.log(),
+    wait_for(lambda: "expected a join request, but received message type 1" in first.log(),
              "the reason in the log")
     node.name = "n4\" forged=\"yes"
     asker = Asker(first, "n4", cluster.pki)
     asker.ask(node, token)
-    assert b"malformed" in asker.answer()[REFUSAL]
+    assert b"invalid" in asker.answer()[REFUSAL]
     asker.close()
     assert "forged" not in first.log()
     cluster.still_serves()
@@ -137,7 +137,7 @@ def test_a_node_may_come_a_moment_before_its_place(settled):
     cluster = settled
     node = cluster.new_node("n4", "a")
     node.start()
-    wait_for(lambda: 'component=join msg="not yet"' in node.log(), "it to be turned away")
+    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "it to be turned away")
     etcdctl_add(cluster, node)
     cluster.strongroom("member", "wait", node.name)
     cluster.wait_ready()

@@ -245,7 +245,7 @@ def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
     token_file.write_text("0" * 64 + "\n")
     token_file.chmod(0o600)
     result = node.run_once()
-    assert result.returncode != 0 and "member says" in result.stderr, result.stderr
+    assert result.returncode != 0 and "rejected by the member" in result.stderr, result.stderr
     token_file.unlink()
     add(cluster, node, "--token-file", token_file)
     # The wrong token.
@@ -263,7 +263,7 @@ def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
                              "ca": cluster.pki.path("ca.crt")}
     node.config_path.write_text(to_yaml(config) + "\n")
     node.start()
-    wait_for(lambda: 'component=join msg="not yet"' in node.log(), "it to be turned away")
+    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "it to be turned away")
     node.kill()
     assert not (node.data_dir / "joined").exists()
     node.write_config()

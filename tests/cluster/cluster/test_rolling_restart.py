@@ -65,8 +65,8 @@ def test_a_stopped_leader_hands_over_before_it_lets_clients_go(cluster):
     assert leader.stop() == 0
     log = leader.log()
     draining = log.index("draining")
-    handed = log.index("hands leadership over", draining)
-    followed = log.index("follows", handed)
+    handed = log.index("transferring leadership", draining)
+    followed = log.index("following new leader", handed)
     stopped = log.rindex("stopped")
     assert draining < handed < followed < stopped
     assert cluster.wait_leader() is not leader

@@ -30,8 +30,8 @@ def test_a_stranded_node_is_rebuilt(cluster):
     cluster.put("key", "after", nodes=present)
 
     away.start()
-    wait_for(lambda: "is not another member here" in away.log(), "it to tell that it is alone")
-    wait_for(lambda: "is not another member here" in present[0].log() + present[1].log(),
+    wait_for(lambda: "is not a known peer" in away.log(), "it to tell that it is alone")
+    wait_for(lambda: "is not a known peer" in present[0].log() + present[1].log(),
              "the others to tell")
     assert cluster.etcdctl("get", "key", nodes=[away], check=False).returncode != 0
     assert away.stop() == 0

@@ -112,7 +112,7 @@ def test_all_keys_change_under_load(three, record_property):
         with pytest.raises(InvalidTag):
             search.data_keys(node, needles["master"])
         assert not (node.data_dir / "reencrypt").exists()
-        assert "needs an image" not in node.log()
+        assert "needs a snapshot" not in node.log()
     assert_whole(three, records, load)
     assert len(audited.verify(three)) == 3
     for change in ("rewrap", "rotate", "destroy"):

@@ -122,7 +122,7 @@ def test_one_node_has_no_space_at_all(disks, role):
         def log_is_full():
             for other in others:
                 put(other, "filler", b"f" * 200000)
-            return "the log waits for space" in node.log()
+            return "Raft log out of disk space" in node.log()
         wait_for(log_is_full, f"the log of {node.name} to be full")
         wait_for(lambda: all(put(other, "more") is None for other in others),
                  "the others to go on")

@@ -136,9 +136,9 @@ def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_propert
         assert "before" in next_line(watch)
         for _ in range(5 if SOAK else 1):
             cluster.wait_caught_up()
-            before = count("link renewed")
+            before = count("peer link migrated")
             change_ca(cluster, reconnect)
-            wait_for(lambda: count("link renewed") >= before + 6, "all links to move")
+            wait_for(lambda: count("peer link migrated") >= before + 6, "all links to move")
             time.sleep(5 if SOAK else 0)  # one that still has an old certificate would be cut
             workload.wait_writes(20)
         cluster.put("mark", "after")

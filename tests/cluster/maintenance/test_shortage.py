@@ -34,7 +34,7 @@ def test_a_node_without_descriptors_waits_for_some(segments, who):
     others = [other for other in segments.nodes if other is not node]
     allow(node, len(os.listdir(f"/proc/{node.process.pid}/fd")) // 2)
     wait_for(lambda: segments.etcdctl("put", "large", "v" * 100000, nodes=others, check=False) and
-             "the log waits for space" in node.log(), "the node to run out of them")
+             "Raft log out of disk space" in node.log(), "the node to run out of them")
     assert "Too many open files" in node.log()
     for i in range(5):
         wait_for(lambda i=i: segments.etcdctl("put", f"meanwhile/{i}", "v", nodes=others,

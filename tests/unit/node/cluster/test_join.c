@@ -101,24 +101,24 @@ static void what_does_not_fit_is_refused_with_the_reason(void **state)
         Strongroom__JoinRequest request;
         const char *words;
     } cases[] = {
-        {request_of("n3", "c", "n3:1", "another"), "no place waits for this token"},
-        {request_of("n3", "c", "n3:1", ""), "needs the token"},
-        {request_of("n5", "c", "n3:1", token), "is that of \"n3\""},
+        {request_of("n3", "c", "n3:1", "another"), "no member slot matches this token"},
+        {request_of("n3", "c", "n3:1", ""), "requires the token"},
+        {request_of("n5", "c", "n3:1", token), "slot is for \"n3\""},
         {request_of("n3", "d", "n3:1", token), "in zone \"c\""},
-        {request_of("n3", "c", "n3:2", token), "of the address n3:1"},
-        {request_of("n4", "d", "10.0.0.5:1", ""), "no place was made for the address"},
-        {request_of("n1", "a", "n1:1", ""), "taken already"},
-        {request_of("N4", "d", "10.0.0.4:1", ""), "malformed"},
-        {request_of("n4", "", "10.0.0.4:1", ""), "malformed"},
-        {request_of("n4", "d", "10.0.0.4", ""), "malformed"},
+        {request_of("n3", "c", "n3:2", token), "is for n3:1"},
+        {request_of("n4", "d", "10.0.0.5:1", ""), "no member slot matches the address"},
+        {request_of("n1", "a", "n1:1", ""), "already joined"},
+        {request_of("N4", "d", "10.0.0.4:1", ""), "invalid name, zone, or address"},
+        {request_of("n4", "", "10.0.0.4:1", ""), "invalid name, zone, or address"},
+        {request_of("n4", "d", "10.0.0.4", ""), "invalid name, zone, or address"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         expect(&cases[i].request, true, 4, cases[i].words);
     }
     Strongroom__JoinRequest request = request_of("n3", "c", "n3:1", token);
-    expect(&request, false, 4, "certificate does not carry the name n3");
+    expect(&request, false, 4, "certificate is not valid for the name n3");
     request.feature_level = 1;
-    expect(&request, true, 4, "feature level 1 is too low");
+    expect(&request, true, 4, "feature level 1 is lower than");
 }
 
 /* Place @at as the node with key 1 has taken it. */
@@ -142,23 +142,23 @@ static void who_has_taken_a_place_may_ask_again(void **state)
     take(&made, 2, "n3", "c", token);
     Strongroom__JoinRequest request = request_of("n3", "c", "n3:1", token);
     expect_in(&made, &request, true, 1, 2, "");
-    expect_in(&made, &request, true, 2, 4, "no place waits for this token");
+    expect_in(&made, &request, true, 2, 4, "no member slot matches this token");
     expect_in(&made, &request, false, 1, 4, "certificate");
     request = request_of("n3", "c", "n3:1", "another");
-    expect_in(&made, &request, true, 1, 4, "no place waits for this token");
+    expect_in(&made, &request, true, 1, 4, "no member slot matches this token");
     request = request_of("n3", "c", "n3:1", "");
-    expect_in(&made, &request, true, 1, 4, "taken already");
+    expect_in(&made, &request, true, 1, 4, "already joined");
     request = request_of("n3", "d", "n3:1", token);
     expect_in(&made, &request, true, 1, 4, "in zone \"c\"");
     made.members[2].token_hash.len = 0; /* it has published */
     request = request_of("n3", "c", "n3:1", token);
-    expect_in(&made, &request, true, 1, 4, "no place waits for this token");
+    expect_in(&made, &request, true, 1, 4, "no member slot matches this token");
 
     make_record(&made);
     take(&made, 3, "n4", "d", "");
     request = request_of("n4", "d", "10.0.0.4:1", "");
     expect_in(&made, &request, true, 1, 3, "");
-    expect_in(&made, &request, true, 2, 4, "taken already");
+    expect_in(&made, &request, true, 2, 4, "already joined");
 }
 
 /* ---- DIR/joined ---- */

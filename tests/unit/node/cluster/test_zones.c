@@ -164,13 +164,13 @@ static void a_removal_keeps_the_majority(void **state)
 {
     (void)state;
     expect_refused("a b c-", SR_ACTION_REMOVE, 1, SR_RULE_QUORUM,
-                   "removing n1 would leave 1 of 2 voters working, which is no majority: add a "
+                   "removing n1 would leave 1 of 2 voters healthy, which is not a quorum: add a "
                    "voter in zone a first");
     expect_refused("a a a-", SR_ACTION_REMOVE, 1, SR_RULE_QUORUM,
-                   "removing n1 would leave 1 of 2 voters working, which is no majority: bring n3 "
+                   "removing n1 would leave 1 of 2 voters healthy, which is not a quorum: bring n3 "
                    "back first");
     expect_refused("a b c d- e-", SR_ACTION_REMOVE, 2, SR_RULE_QUORUM,
-                   "removing n2 would leave 2 of 4 voters working, which is no majority: bring n4 "
+                   "removing n2 would leave 2 of 4 voters healthy, which is not a quorum: bring n4 "
                    "and n5 back first");
 }
 
@@ -178,14 +178,14 @@ static void a_removal_keeps_a_zone_to_lose(void **state)
 {
     (void)state;
     expect_refused("a b c", SR_ACTION_REMOVE, 3, SR_RULE_ZONES,
-                   "removing n3 would leave 2 voters so spread that the loss of 1 zone is fatal: "
-                   "add a voter in zone c first");
+                   "removing n3 would leave 2 voters, which would lose quorum with the failure of "
+                   "1 zone: add a voter in zone c first");
     expect_refused("a a b b c", SR_ACTION_REMOVE, 5, SR_RULE_ZONES,
-                   "removing n5 would leave 4 voters so spread that the loss of 1 zone is fatal: "
-                   "add a voter in zone c first");
+                   "removing n5 would leave 4 voters, which would lose quorum with the failure of "
+                   "1 zone: add a voter in zone c first");
     expect_refused("a a b b c", SR_ACTION_REMOVE, 1, SR_RULE_ZONES,
-                   "removing n1 would leave 4 voters so spread that the loss of 1 zone is fatal: "
-                   "add a voter in zone a first");
+                   "removing n1 would leave 4 voters, which would lose quorum with the failure of "
+                   "1 zone: add a voter in zone a first");
     expect_allowed("a b b c", SR_ACTION_REMOVE, 2); /* to one each */
     expect_allowed("a b c d", SR_ACTION_REMOVE, 4);
     expect_allowed("a b c d e", SR_ACTION_REMOVE, 5);
@@ -223,21 +223,21 @@ static void one_zone_at_a_time_is_drained(void **state)
     expect_allowed("a a b b c", SR_ACTION_DRAIN, 1);
     expect_allowed("a- a b b c", SR_ACTION_DRAIN, 2);
     expect_refused("a- a b b c", SR_ACTION_DRAIN, 3, SR_RULE_ZONES,
-                   "draining n3 would leave zone b and another one short of voters at the same "
-                   "time: bring n1 back first");
+                   "draining n3 would leave voters unavailable in zone b and in another zone at "
+                   "the same time: bring n1 back first");
     expect_allowed("a b c", SR_ACTION_MOVE, 1);
     expect_allowed("a- b c", SR_ACTION_MOVE, 1); /* it has stopped, and moves */
-    expect_refused("a- b c", SR_ACTION_MOVE, 2, SR_RULE_QUORUM,
-                   "moving n2 would leave 1 of 3 voters working, which is no majority: bring n1 "
-                   "back first");
+    expect_refused(
+        "a- b c", SR_ACTION_MOVE, 2, SR_RULE_QUORUM,
+        "moving n2 would leave 1 of 3 voters healthy, which is not a quorum: bring n1 back first");
     expect_refused("a- b c", SR_ACTION_DRAIN, 2, SR_RULE_QUORUM,
-                   "draining n2 would leave 1 of 3 voters working, which is no majority: bring n1 "
+                   "draining n2 would leave 1 of 3 voters healthy, which is not a quorum: bring n1 "
                    "back first");
     expect_refused("a", SR_ACTION_DRAIN, 1, SR_RULE_QUORUM,
-                   "draining n1 would leave 0 of 1 voters working, which is no majority: add "
+                   "draining n1 would leave 0 of 1 voters healthy, which is not a quorum: add "
                    "voters in other zones first");
     expect_refused("a- a- a", SR_ACTION_DRAIN, 3, SR_RULE_QUORUM,
-                   "draining n3 would leave 0 of 3 voters working, which is no majority: bring n1 "
+                   "draining n3 would leave 0 of 3 voters healthy, which is not a quorum: bring n1 "
                    "and n2 back first");
     expect_allowed("a b c d*", SR_ACTION_DRAIN, 4);
     expect_allowed("a- b c d*", SR_ACTION_DRAIN, 4);
@@ -259,11 +259,11 @@ static void a_misplaced_voter_is_refused(void **state)
     assert_int_equal(judge("a a b c", SR_ACTION_ADD, 9, "b", 1, said), SR_RULE_NONE);
     assert_int_equal(judge("a a b c", SR_ACTION_ADD, 9, "d", 1, said), SR_RULE_NONE);
     assert_int_equal(judge("a a b c", SR_ACTION_ADD, 9, "a", 1, said), SR_RULE_ZONES);
-    assert_string_equal(said, "adding the member would leave 5 voters so spread that the loss of "
-                              "1 zone is fatal: put it in zone b");
+    assert_string_equal(said, "adding the member would leave 5 voters, which would lose quorum "
+                              "with the failure of 1 zone: put it in zone b");
     assert_int_equal(judge("a a b c a*", SR_ACTION_PROMOTE, 5, "", 1, said), SR_RULE_ZONES);
-    assert_string_equal(said, "promoting n5 would leave 5 voters so spread that the loss of 1 zone "
-                              "is fatal: put it in zone b");
+    assert_string_equal(said, "promoting n5 would leave 5 voters, which would lose quorum with the "
+                              "failure of 1 zone: put it in zone b");
     /* The health of the others is not the newcomer's concern. */
     assert_int_equal(judge("a a- b b c", SR_ACTION_ADD, 9, "a", 1, said), SR_RULE_NONE);
     assert_int_equal(judge("a b c d e", SR_ACTION_ADD, 9, "e", 2, said), SR_RULE_NONE);
@@ -277,8 +277,8 @@ static void a_higher_minimum_is_held(void **state)
     (void)state;
     assert_int_equal(judge("a b c d e", SR_ACTION_REMOVE, 5, "", 1, said), SR_RULE_NONE);
     assert_int_equal(judge("a b c d e", SR_ACTION_REMOVE, 5, "", 2, said), SR_RULE_ZONES);
-    assert_string_equal(said, "removing n5 would leave 4 voters so spread that the loss of 2 zones "
-                              "is fatal: add a voter in zone e first");
+    assert_string_equal(said, "removing n5 would leave 4 voters, which would lose quorum with the "
+                              "failure of 2 zones: add a voter in zone e first");
     assert_int_equal(judge("a b c d e", SR_ACTION_DRAIN, 5, "", 2, said), SR_RULE_NONE);
     assert_int_equal(judge("a b c d e-", SR_ACTION_DRAIN, 1, "", 1, said), SR_RULE_NONE);
     assert_int_equal(judge("a b c d e-", SR_ACTION_DRAIN, 1, "", 2, said), SR_RULE_ZONES);

@@ -146,7 +146,7 @@ static void test_start_refuses_a_state_that_lost_entries(void **state)
     (void)state;
     begin();
     sim.nodes[0].disk.state_index = 1;
-    expect_start(SR_CORRUPT, "but the log was released up to");
+    expect_start(SR_CORRUPT, "but the Raft log was compacted up to");
 }
 
 static void test_start_refuses_an_empty_log_under_a_state(void **state)
@@ -175,7 +175,7 @@ static void test_start_refuses_entries_of_later_terms_than_the_vote(void **state
     (void)state;
     begin();
     sim.nodes[0].disk.term = 0;
-    expect_start(SR_CORRUPT, "was voted in");
+    expect_start(SR_CORRUPT, "with current term");
 }
 
 static void test_start_refuses_damaged_metadata(void **state)
@@ -183,7 +183,7 @@ static void test_start_refuses_damaged_metadata(void **state)
     (void)state;
     begin();
     sim.nodes[0].disk.metadata.size--;
-    expect_start(SR_CORRUPT, "log manifest");
+    expect_start(SR_CORRUPT, "snapshot metadata");
 }
 
 /* Birth: the term is recorded first; a crash before the entry repeats it. */

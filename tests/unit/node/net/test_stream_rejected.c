@@ -38,8 +38,8 @@ static void a_client_of_another_ca_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("other", "ca", NULL), "node-1");
-    expect_reason(&fixture.accepted[0], SR_REJECTED, "certificate of the other side");
-    expect_reason(&side, SR_REJECTED, "the other side refused");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "the peer's certificate");
+    expect_reason(&side, SR_REJECTED, "rejected by the peer");
     assert_false(fixture.accepted[0].is_open);
     fixture_close(&fixture);
 }
@@ -63,7 +63,7 @@ static void a_server_of_another_ca_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("node-2", "other-ca", NULL), "node-1");
-    expect_reason(&side, SR_REJECTED, "certificate of the other side");
+    expect_reason(&side, SR_REJECTED, "the peer's certificate");
     expect_reason(&fixture.accepted[0], SR_REJECTED, "unknown ca");
     assert_false(side.is_open);
     fixture_close(&fixture);
@@ -76,8 +76,8 @@ static void a_server_of_another_name_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("node-2", "ca", NULL), "node-3");
-    expect_reason(&side, SR_REJECTED, "does not carry the name node-3");
-    expect_reason(&fixture.accepted[0], SR_REJECTED, "the other side refused");
+    expect_reason(&side, SR_REJECTED, "is not valid for the name node-3");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "rejected by the peer");
     assert_false(side.is_open);
     fixture_close(&fixture);
 }
@@ -108,7 +108,7 @@ static void a_server_without_the_protocol_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("node-2", "ca", "h2"), "node-1");
-    expect_reason(&side, SR_REJECTED, "does not speak h2");
+    expect_reason(&side, SR_REJECTED, "does not support the protocol h2");
     fixture_close(&fixture);
 }
 
@@ -169,8 +169,8 @@ static void what_is_not_tls_is_refused(void **state)
     say(h2c, sizeof(h2c) - 1, false, SR_REJECTED, "TLS: ");
     say(noise, sizeof(noise) - 1, false, SR_REJECTED, "TLS: ");
     say(bad, sizeof(bad) - 1, false, SR_REJECTED, "TLS: ");
-    say(half, sizeof(half) - 1, true, SR_NETWORK, "hung up during the TLS handshake");
-    say("", 0, true, SR_NETWORK, "hung up during the TLS handshake");
+    say(half, sizeof(half) - 1, true, SR_NETWORK, "disconnected during the TLS handshake");
+    say("", 0, true, SR_NETWORK, "disconnected during the TLS handshake");
 }
 
 static void half_a_handshake_times_out(void **state)
@@ -182,7 +182,7 @@ static void half_a_handshake_times_out(void **state)
     int fd = fixture_dial(&fixture);
     assert_int_equal(send(fd, "\x16\x03\x01\x02", 4, MSG_NOSIGNAL), 4);
     fixture_run(&fixture, first_is_closed, &fixture);
-    expect_reason(&fixture.accepted[0], SR_TIMEOUT, "no TLS handshake in time");
+    expect_reason(&fixture.accepted[0], SR_TIMEOUT, "TLS handshake timed out");
     close(fd);
     fixture_close(&fixture);
 }
@@ -205,7 +205,7 @@ static void a_silent_server_times_out(void **state)
     side_connect(&fixture, &side, tls, "node-1");
     sr_tls_free(tls);
     fixture_run(&fixture, side_is_closed, &side);
-    expect_reason(&side, SR_TIMEOUT, "in time");
+    expect_reason(&side, SR_TIMEOUT, "timed out");
     sr_listener_close(deaf, NULL, NULL);
     uv_run(&other, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&other), 0);

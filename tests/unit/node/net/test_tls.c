@@ -61,7 +61,7 @@ static void a_key_must_fit_its_certificate(void **state)
 {
     (void)state;
     expect_failure(fixture_path("node-1", "crt"), fixture_path("node-2", "key"),
-                   fixture_path("ca", "crt"), SR_INVALID, "does not fit the certificate");
+                   fixture_path("ca", "crt"), SR_INVALID, "does not match the certificate");
 }
 
 static void a_key_that_others_can_read_is_refused(void **state)
@@ -145,7 +145,7 @@ static void a_file_larger_than_any_key_is_refused(void **state)
     fclose(file);
     assert_int_equal(chmod(path, 0600), 0);
     expect_failure(fixture_path("node-1", "crt"), path, fixture_path("ca", "crt"), SR_INVALID,
-                   "larger than a key");
+                   "file is too large");
 }
 
 static void addresses_are_cut_at_the_last_colon(void **state)

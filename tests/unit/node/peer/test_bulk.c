@@ -249,7 +249,7 @@ static void who_joins_needs_only_a_certificate(void **state)
     stranger.options.tls = files_of(&other, "other");
     run_clients(&server, &stranger, 1);
     assert_int_equal(stranger.status, SR_REJECTED);
-    assert_non_null(strstr(stranger.err.text, "the other side refused"));
+    assert_non_null(strstr(stranger.err.text, "rejected by the peer"));
     server_close(&server);
 }
 
@@ -274,13 +274,13 @@ static void the_reason_of_a_refusal_is_told(void **state)
     struct sr_bulk_options good = to_first(&server, files);
     struct sr_bulk_options bad = good;
     bad.cluster_id++;
-    refused(&server, bad, SR_REJECTED, "here it is 00000000000000c1");
+    refused(&server, bad, SR_REJECTED, "expected 00000000000000c1");
     bad = good;
     bad.self = ID_OF(2);
-    refused(&server, bad, SR_REJECTED, "certificate does not name");
+    refused(&server, bad, SR_REJECTED, "certificate is not valid for that name");
     bad = good;
     bad.target_name = "node-3";
-    refused(&server, bad, SR_REJECTED, "does not carry the name node-3");
+    refused(&server, bad, SR_REJECTED, "is not valid for the name node-3");
     bad = good;
     bad.purpose = (Strongroom__Hello__Purpose)9;
     refused(&server, bad, SR_REJECTED, "purpose 9");
@@ -393,11 +393,11 @@ static void their_number_is_bounded_and_a_stop_ends_them(void **state)
         struct count count = {&server, (unsigned)i + 1};
         run_until(&server, are_served, &count);
         if (i + 1 == SR_PEER_BULK_PER_CERT_MAX) {
-            refused(&server, to_first(&server, files[0]), SR_LIMIT, "try later");
+            refused(&server, to_first(&server, files[0]), SR_LIMIT, "try again later");
         }
     }
     struct sr_bulk_options more = clients[SR_PEER_BULK_MAX - 1].options;
-    refused(&server, more, SR_LIMIT, "try later");
+    refused(&server, more, SR_LIMIT, "try again later");
     atomic_store(&stop, true);
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         run_until(&server, client_is_done, &clients[i]);

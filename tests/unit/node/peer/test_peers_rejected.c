@@ -160,10 +160,11 @@ static void a_hello_that_does_not_fit_is_answered_with_the_reason(void **state)
     struct cluster cluster;
     open_first(&cluster);
     refuse_hello(&cluster, set_cluster, REFUSED(WRONG_CLUSTER), "cluster id");
-    refuse_hello(&cluster, set_target, REFUSED(WRONG_MEMBER), "meant for");
-    refuse_hello(&cluster, set_stranger, REFUSED(WRONG_MEMBER), "not another member");
-    refuse_hello(&cluster, set_self, REFUSED(WRONG_MEMBER), "not another member");
-    refuse_hello(&cluster, set_other, REFUSED(CERTIFICATE), "certificate does not name");
+    refuse_hello(&cluster, set_target, REFUSED(WRONG_MEMBER), "addressed to");
+    refuse_hello(&cluster, set_stranger, REFUSED(WRONG_MEMBER), "not a known peer");
+    refuse_hello(&cluster, set_self, REFUSED(WRONG_MEMBER), "not a known peer");
+    refuse_hello(&cluster, set_other, REFUSED(CERTIFICATE),
+                 "certificate is not valid for that name");
     refuse_hello(&cluster, set_format, REFUSED(FORMAT), "peer format 3");
     refuse_hello(&cluster, set_incompatible, REFUSED(FORMAT), "peer features 0x4");
     /* What may be ignored is. */
@@ -190,7 +191,7 @@ static void a_member_that_lost_its_data_is_refused(void **state)
     puppet_send_hello(&wiped, 1, 0);
     cluster_run(&cluster, puppet_is_closed, &wiped);
     assert_int_equal(wiped.refusal_code, REFUSED(REUSED_ID));
-    assert_non_null(strstr(wiped.refusal, "another data directory than before"));
+    assert_non_null(strstr(wiped.refusal, "different data directory than before"));
     assert_false(again.is_closed); /* who is up is not disturbed */
     puppet_free(&before);
     puppet_free(&again);

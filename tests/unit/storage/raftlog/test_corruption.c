@@ -487,7 +487,7 @@ static void a_frame_that_was_given_up_is_put_back(void **state)
     assert_non_null(last);
     fx_file_write(last, liar.offset, liar.data, liar.size);
     try_image(&image, "a frame that was given up", true);
-    assert_non_null(strstr(err.text, "does not follow"));
+    assert_non_null(strstr(err.text, "does not match the previous frame"));
     model = before;
 }
 

@@ -264,8 +264,8 @@ static void drain_does_not_rely_on_a_quarantined_member(void **state)
     found(*state);
     apply_change(*state, &change);
     expect_status(drain(*state, MEMBER_ID, false), SR_GRPC_FAILED_PRECONDITION,
-                  "strongroom: draining b would leave 1 of 3 voters working, which is no majority: "
-                  "bring a back first");
+                  "strongroom: draining b would leave 1 of 3 voters healthy, which is not a "
+                  "quorum: bring a back first");
 }
 
 static void drain_waits_for_a_removal(void **state)

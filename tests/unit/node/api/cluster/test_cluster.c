@@ -243,8 +243,8 @@ static void who_is_needed_stays(void **state)
     found_cluster(world);
     expect_error(caught_up(world, member_remove(world, 6)), SR_API_MEMBER_NOT_FOUND);
     expect_status(caught_up(world, member_remove(world, 7)), SR_GRPC_FAILED_PRECONDITION,
-                  "strongroom: removing c would leave 2 voters so spread that the loss of 1 zone "
-                  "is fatal: add a voter in zone z3 first");
+                  "strongroom: removing c would leave 2 voters, which would lose quorum with the "
+                  "failure of 1 zone: add a voter in zone z3 first");
     set_progress(5, SR_ROLE_VOTER, false);
     expect_error(caught_up(world, member_remove(world, 7)), SR_API_NOT_ENOUGH_STARTED);
     consensus.progress_count = 0;
