@@ -8,8 +8,8 @@ strongroom_library(sr_backup_metrics
     LINK sr_base)
 # Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
-    SOURCES audit_mover.c backup.c job.c job_complete.c job_due.c job_run.c prefix.c existence_check.c
-        prune.c prune_remove.c scheduler.c prefix_select.c erasure/subject_keys.c erasure/subject_keys_sweep.c
+    SOURCES audit_mover.c backup.c job.c job_due.c job_run.c prefix.c existence_check.c
+        prune.c scheduler.c prefix_select.c erasure/subject_keys.c
     LINK sr_backup_policy sr_backup_metrics sr_restore)
 # Restore tests.
 strongroom_library(sr_restore_tests

@@ -71,11 +71,6 @@ static bool can_claim(struct sr_backup_job *job, const Strongroom__BackupClaim *
            !context->env.is_member(context->env.arg, claim->member_id);
 }
 
-enum sr_api_error job_propose(const struct sr_backup_job *job, Strongroom__BackupChange *change)
-{
-    return job->context->env.change(job->context->env.arg, change);
-}
-
 static enum sr_api_error propose_claim(struct sr_backup_job *job,
                                        const Strongroom__BackupClaim *before)
 {

@@ -2,7 +2,8 @@
  *
  * Declarations shared by the source files of a backup job.
  *
- *   job.c              decides whether a backup is due, and claims it
+ *   job_due.c          decides whether a backup is due
+ *   job.c              claims it
  *   prefix_select.c    selects the prefix of a new chain
  *   job_run.c          runs the backup and records it in the catalog
  *   existence_check.c  checks that backups still exist
@@ -19,7 +20,11 @@
 bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since);
 
-enum sr_api_error job_propose(const struct sr_backup_job *job, Strongroom__BackupChange *change);
+static inline enum sr_api_error job_propose(const struct sr_backup_job *job,
+                                            Strongroom__BackupChange *change)
+{
+    return job->context->env.change(job->context->env.arg, change);
+}
 
 /* Counts a failure, logs @text, and delays the next attempt with exponential backoff. */
 void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, const char *text);
@@ -47,28 +52,5 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
 uint64_t job_now_ns(const struct sr_backup_job *job);
 /* Whether a backup of this job is due according to @catalog. */
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
-
-/* ---- job_complete.c ---- */
-
-#define JOB_PAUSE_MS 100
-
-/* The state of a backup in the local catalog. */
-enum job_outcome {
-    JOB_NOT_RECORDED,   /* no backup with its sequence or a later one was completed */
-    JOB_RECORDED,       /* the backup is in the catalog */
-    JOB_OUTCOME_UNKNOWN /* later backups hide whether this one was completed */
-};
-
-/* Sleep for JOB_PAUSE_MS. */
-void job_pause(void);
-/* Whether the node is shutting down. */
-bool job_is_stopping(const struct sr_backup_job *job);
-/* Looks up @backup in the local catalog. */
-enum job_outcome job_outcome_of(const struct sr_backup_job *job, const struct sr_backup *backup);
-/* Records the backup in the catalog. SR_REJECTED: it can no longer be recorded; job_outcome_of
- * reports whether it already was. SR_CLOSED: the node is shutting down, and the outcome is
- * unknown. */
-int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
-                 bool keep_claim, struct sr_err *err);
 
 #endif

@@ -4,11 +4,14 @@
  *
  *   probe (once) ──► backup ──► record ──► clean up (full)
  *       └──────────────┴──────────┴──► fail: release the claim, so that others can retry
+ *
+ * A proposal can commit although no result arrives, so the local catalog decides the outcome.
  */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 
@@ -16,6 +19,112 @@
 #define CLEAN_AGE_MS UINT64_C(86400000)
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000
+#define PAUSE_MS      100
+
+/* ---- Recording a backup in the catalog ---- */
+
+/* The state of a backup in the local catalog. */
+enum job_outcome {
+    JOB_NOT_RECORDED,   /* no backup with its sequence or a later one was completed */
+    JOB_RECORDED,       /* the backup is in the catalog */
+    JOB_OUTCOME_UNKNOWN /* later backups hide whether this one was completed */
+};
+
+/* Whether the node is shutting down. */
+static bool job_is_stopping(const struct sr_backup_job *job)
+{
+    return atomic_load(&job->context->stopping);
+}
+
+static bool is_hash(const struct sr_backup *backup, const ProtobufCBinaryData *hash)
+{
+    return hash->len == SR_MANIFEST_HASH_BYTES &&
+           memcmp(hash->data, backup->manifest_sha256, SR_MANIFEST_HASH_BYTES) == 0;
+}
+
+static enum job_outcome outcome_in(const struct sr_backup_job *job, const struct sr_backup *backup,
+                                   const Strongroom__BackupCatalog *catalog)
+{
+    const char *name = job->config->name;
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);
+    const Strongroom__BackupEntry *entry = sr_backup_entry(catalog, name, backup->sequence);
+    if (job->kind == SR_ARCHIVE_FULL && entry != NULL && is_hash(backup, &entry->manifest_sha256)) {
+        return JOB_RECORDED;
+    }
+    if (chain == NULL || chain->last_sequence < backup->sequence) {
+        return JOB_NOT_RECORDED;
+    }
+    return chain->last_sequence == backup->sequence && is_hash(backup, &chain->last_manifest_sha256)
+               ? JOB_RECORDED
+               : JOB_OUTCOME_UNKNOWN;
+}
+
+/* Looks up @backup in the local catalog. */
+static enum job_outcome job_outcome_of(const struct sr_backup_job *job,
+                                       const struct sr_backup *backup)
+{
+    struct sr_err err = {0};
+    Strongroom__BackupCatalog *catalog = NULL;
+    if (sr_store_catalog(job->context->store, &catalog, &err) != SR_OK) {
+        return JOB_OUTCOME_UNKNOWN;
+    }
+    enum job_outcome outcome = outcome_in(job, backup, catalog);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    return outcome;
+}
+
+static bool is_final_error(enum sr_api_error error)
+{
+    return error == SR_API_BACKUP_CLAIM_LOST || error == SR_API_BACKUP_CATALOG_FULL ||
+           error == SR_API_BACKUP_INVALID || error == SR_API_BACKUP_NO_CATALOG;
+}
+
+static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
+{
+    return (ProtobufCBinaryData){.data = data, .len = size};
+}
+
+/* Records the backup in the catalog. SR_REJECTED: it can no longer be recorded; job_outcome_of
+ * reports whether it already was. SR_CLOSED: the node is shutting down, and the outcome is
+ * unknown. */
+static int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
+                        bool keep_claim, struct sr_err *err)
+{
+    sr_check(backup->is_uploaded && backup->kind == job->kind);
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupComplete done = STRONGROOM__BACKUP_COMPLETE__INIT;
+    uint8_t keys[SR_KEY_ID_BYTES];
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE;
+    change.complete = &done;
+    done.number = number;
+    done.archive_id = bytes_of(backup->info.header.id, SR_ARCHIVE_ID_BYTES);
+    done.manifest_sha256 = bytes_of(backup->manifest_sha256, SR_MANIFEST_HASH_BYTES);
+    done.until_revision = backup->info.header.revision;
+    done.index = backup->info.header.index;
+    done.size = backup->info.bytes;
+    done.finished_ms = backup->finished_ms;
+    done.newest_change_ms = backup->newest_change_ms;
+    done.locked_until_ms = backup->locked_until_ms;
+    done.state_hash = bytes_of(backup->info.keyed_state, sizeof(backup->info.keyed_state));
+    done.keep_claim = keep_claim;
+    done.audit_until = backup->info.audit.head.number;
+    done.since_revision = backup->info.header.since;
+    memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
+    done.keys = bytes_of(keys, sizeof(keys));
+    for (;;) {
+        enum sr_api_error error = job_propose(job, &change);
+        if (error == SR_API_NONE || job_outcome_of(job, backup) == JOB_RECORDED) {
+            return SR_OK;
+        }
+        if (is_final_error(error)) {
+            return sr_err_set(err, SR_REJECTED, "%s", sr_api_error_text(error));
+        }
+        if (error == SR_API_STOPPED || job_is_stopping(job)) {
+            return sr_err_set(err, SR_CLOSED, "node is shutting down");
+        }
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+    }
+}
 
 static enum sr_backup_job_reason reason_of(int status)
 {
@@ -116,8 +225,8 @@ static void await_flush(const struct sr_backup_job *job)
     uint64_t requested = sr_store_applied_index(job->context->store);
     for (unsigned waited_ms = 0; waited_ms < FLUSH_WAIT_MS && !job_is_stopping(job) &&
                                  sr_store_durable_index(job->context->store) < requested;
-         waited_ms += JOB_PAUSE_MS) {
-        job_pause();
+         waited_ms += PAUSE_MS) {
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
 }
 

@@ -20,11 +20,125 @@
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 #include "node/backup/prefix.h"
-#include "node/backup/prune_internal.h"
 #include "node/backup/retention.h"
 #include "storage/state/audit/audit.h"
 
-#define DAY_MS UINT64_C(86400000)
+#define DAY_MS    UINT64_C(86400000)
+
+#define BATCH_MAX 512
+
+struct prune {
+    struct sr_backup_job *job;
+    const Strongroom__BackupCatalog *catalog;
+    uint64_t prefix_id; /* the cluster ID in the object names */
+    uint64_t now_ms;    /* see mark_missing() */
+    bool is_denied;     /* a lock or permission blocked a deletion; the rest is newer */
+    struct sr_retained *list;
+    size_t count;
+    /* The incremental backups to remove. */
+    int64_t incremental_until;
+    int64_t incremental_revision; /* of the last one to remove */
+    uint64_t incremental_before;  /* sequence; 0: none */
+    uint64_t incremental_objects;
+    uint64_t incremental_bytes;
+};
+
+struct batch {
+    const struct prune *prune;
+    struct sr_object_parts archives[BATCH_MAX];
+    size_t count;
+    /* The archive added last. The next batch starts after it, since some are not deleted. */
+    char last[SR_OBJECT_NAME_BYTES_MAX];
+};
+
+/* ---- Deleting objects ---- */
+
+/* Remove an object. Returns whether it is gone. */
+static bool remove_object(struct prune *prune, const char *name)
+{
+    struct sr_err err = {0};
+    int status = sr_target_remove(prune->job->target, name, &err);
+    if (status == SR_OK) {
+        sr_count(&prune->job->metrics.pruned, 1);
+    } else if (status != SR_NOT_FOUND) {
+        sr_log(SR_LOG_WARN, "backup", "failed to delete backup object; ignoring",
+               "target=%s reason=\"%s\"", prune->job->config->name, err.text);
+        prune->is_denied = true;
+    }
+    return status == SR_OK || status == SR_NOT_FOUND;
+}
+
+/* Whether this cluster may delete the backup. It may not if another key signed it, if it was made
+ * under another name of the target, or if it is unreadable. */
+static bool is_ours(const struct prune *prune, const struct sr_object_parts *parts)
+{
+    const struct sr_backup_job *job = prune->job;
+    enum sr_owner owner = SR_OWNER_FOREIGN;
+    struct sr_err ignored = {0};
+    int status = sr_prefix_find_owner(job->target, parts, prune->catalog, job->config->name, &owner,
+                                      &ignored);
+    return status == SR_OK && (owner == SR_OWNER_SELF ||
+                               (owner == SR_OWNER_NONE &&
+                                sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
+}
+
+/* Deletes one backup with its restore test result and manifest. The archive is kept if its manifest
+ * cannot be deleted, because a restore would otherwise report it as missing. */
+static void remove_backup(struct prune *prune, const struct sr_object_parts *parts)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    if (!is_ours(prune, parts)) {
+        return;
+    }
+    sr_test_result_name(parts->cluster_id, parts->sequence, name);
+    if (parts->kind == SR_ARCHIVE_FULL &&
+        sr_prefix_is_own_test_result(prune->job->target, parts, prune->catalog,
+                                     prune->job->context) &&
+        !remove_object(prune, name)) {
+        return;
+    }
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, name);
+    if (!remove_object(prune, name)) {
+        return;
+    }
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_ARCHIVE, name);
+    (void)remove_object(prune, name);
+}
+
+/* Remove the backups that @each selects, batch by batch. */
+static void remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_target_each_cb each)
+{
+    struct sr_err err = {0};
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    struct batch *batch = sr_zalloc(sizeof(*batch));
+    batch->prune = prune;
+    sr_object_prefix(prune->prefix_id, kind, prefix);
+    do {
+        batch->count = 0;
+        (void)sr_target_list(prune->job->target, prefix, each, batch, &err);
+        for (size_t i = 0; !prune->is_denied && i < batch->count; i++) {
+            remove_backup(prune, &batch->archives[i]);
+        }
+    } while (batch->count == BATCH_MAX && !prune->is_denied &&
+             !atomic_load(&prune->job->context->stopping));
+    sr_free(batch);
+}
+
+/* Add a backup to the batch. Its archive and its manifest are listed next to each other, and count
+ * once. */
+static int add_to_batch(struct batch *batch, const struct sr_object_parts *parts)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX] = "";
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_ARCHIVE, name);
+    if (strcmp(name, batch->last) > 0) {
+        memcpy(batch->last, name, sizeof(name));
+        batch->archives[batch->count++] = *parts;
+    }
+    return batch->count == BATCH_MAX ? SR_LIMIT : SR_OK; /* stops the listing */
+}
 
 /* ---- Listing ---- */
 
@@ -140,7 +254,7 @@ static int each_orphan(void *arg, const struct sr_target_object *object, struct 
                      parts.sequence > chain_start(prune, SR_ARCHIVE_FULL) &&
                      parts.sequence < chain->last_sequence &&
                      sr_backup_entry(prune->catalog, target, parts.sequence) == NULL;
-    return is_orphan && !is_locked(prune, object) ? prune_add_to_batch(batch, &parts) : SR_OK;
+    return is_orphan && !is_locked(prune, object) ? add_to_batch(batch, &parts) : SR_OK;
 }
 
 /* ---- Incremental backups ---- */
@@ -200,7 +314,7 @@ static int each_expired_incremental(void *arg, const struct sr_target_object *ob
     if (parts.sequence <= chain_start(batch->prune, SR_ARCHIVE_INCREMENTAL)) {
         return SR_OK;
     }
-    return parts.sequence < batch->prune->incremental_before ? prune_add_to_batch(batch, &parts)
+    return parts.sequence < batch->prune->incremental_before ? add_to_batch(batch, &parts)
                                                              : SR_LIMIT;
 }
 
@@ -267,7 +381,7 @@ static void prune_all(struct prune *prune)
     (void)sr_retention_decide(prune->job->context->config, prune->list, prune->count,
                               prune->now_ms);
     find_incrementals(prune);
-    prune_remove_listed(prune, SR_ARCHIVE_FULL, each_orphan);
+    remove_listed(prune, SR_ARCHIVE_FULL, each_orphan);
     if (!propose_prune(prune)) {
         return;
     }
@@ -277,11 +391,11 @@ static void prune_all(struct prune *prune)
                                         .sequence = prune->list[i].sequence,
                                         .revision = prune->list[i].revision};
         if (!prune->list[i].keep && prune->list[i].locked_until_ms <= prune->now_ms) {
-            prune_remove_backup(prune, &parts);
+            remove_backup(prune, &parts);
         }
     }
     if (prune->incremental_before > 0) {
-        prune_remove_listed(prune, SR_ARCHIVE_INCREMENTAL, each_expired_incremental);
+        remove_listed(prune, SR_ARCHIVE_INCREMENTAL, each_expired_incremental);
     }
 }
 

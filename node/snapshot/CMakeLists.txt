@@ -1,3 +1,3 @@
 strongroom_library(sr_snapshots
-    SOURCES receiver.c receiver_attempt.c sender.c sender_slots.c snapshots.c
+    SOURCES receiver.c sender.c sender_slots.c snapshots.c
     LINK sr_datadir sr_peer sr_snapshot)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the receiver thread. It waits until a snapshot is needed, and then retries until an attempt
+ * Fetches snapshots on one thread, which waits until one is needed and retries until an attempt
  * succeeds. Each attempt resumes from what earlier ones have staged. Staged data is discarded only
  * if it is corrupt, or no longer ahead of this node's state.
  */
@@ -8,17 +8,315 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/snapshot/receiver_internal.h"
+#include "node/peer/bulk.h"
+#include "storage/mvcc/store.h"
+#include "storage/snapshot/snapshot.h"
 
+#define LOG_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 /* How long a snapshot request stays valid. The leader repeats it every second. */
 #define REQUEST_TTL_MS 5000
 #define PAUSE_MAX_MS   30000
+
+#define PAUSE_MS       1000
+
+struct sr_snapshot_receiver {
+    struct sr_snapshot_receiver_options options;
+    struct sr_snapshot_receiver_metrics metrics;
+    pthread_mutex_t mutex;
+    pthread_cond_t changed;
+    pthread_t thread;
+    uint64_t member; /* the sender; the mutex guards this and the next */
+    uint64_t requested_until_ms;
+    atomic_bool stop;
+    bool is_stopped;
+};
+
+/* ---- One attempt ---- */
+
+struct attempt {
+    struct sr_snapshot_receiver *receiver;
+    uint64_t member;
+    struct sr_snapshot_writer *writer;
+    struct sr_bulk *bulk;
+    uint64_t index; /* of the log, up to which the snapshot goes; 0: unknown yet */
+    uint64_t bytes; /* how much of the snapshot is here */
+    uint64_t total;
+    uint64_t logged_ns;
+};
+
+static int open_writer(struct attempt *attempt, struct sr_err *err)
+{
+    const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
+    char path[PATH_MAX];
+    int status = options->stage(options->arg, path, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_snapshot_writer_options writer = {
+        .dir = path,
+        .keyring = options->keyring,
+        .cluster_id = options->cluster_id,
+        .member_id = options->member_id,
+        .map_bytes = options->map_bytes,
+        .disk_reserve_bytes = options->disk_reserve_bytes,
+        .staged_entries_max = options->staged_entries_max,
+    };
+    return sr_snapshot_writer_open(&writer, &attempt->writer, err);
+}
+
+/* Discards staged data that cannot be resumed. */
+static int restart_staging(struct attempt *attempt, struct sr_err *err)
+{
+    sr_snapshot_writer_close(attempt->writer);
+    attempt->writer = NULL;
+    const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
+    int status = options->discard(options->arg, err);
+    return status == SR_OK ? open_writer(attempt, err) : status;
+}
+
+static int stage(struct attempt *attempt, struct sr_err *err)
+{
+    int status = open_writer(attempt, err);
+    if (status == SR_OK || status == SR_EXISTS || status == SR_NO_SPACE || status == SR_IO) {
+        return status;
+    }
+    sr_log(SR_LOG_WARN, "snapshot", "discarding partially received snapshot", "reason=\"%s\"",
+           err->text);
+    return restart_staging(attempt, err);
+}
+
+static int connect_to(struct attempt *attempt, struct sr_err *err)
+{
+    const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
+    struct sr_snapshot_source source;
+    if (!options->find(options->arg, attempt->member, &source)) {
+        return sr_err_set(err, SR_NOT_FOUND, "member %016" PRIx64 " is unknown", attempt->member);
+    }
+    struct sr_bulk_options bulk = {
+        .cluster_id = options->cluster_id,
+        .self = options->member_id,
+        .target = attempt->member,
+        .target_name = source.name,
+        .address = source.address,
+        .purpose = STRONGROOM__HELLO__PURPOSE__SNAPSHOT,
+        .feature_level = options->feature_level,
+        .tls = options->tls,
+        .stop = &attempt->receiver->stop,
+    };
+    return sr_bulk_connect(&bulk, &attempt->bulk, err);
+}
+
+static int request_snapshot(struct attempt *attempt, const struct sr_snapshot_position *position,
+                            struct sr_err *err)
+{
+    uint8_t packed[SR_SNAPSHOT_POSITION_BYTES];
+    Strongroom__SnapshotRequest request = STRONGROOM__SNAPSHOT_REQUEST__INIT;
+    request.after_index = sr_store_applied_index(attempt->receiver->options.store);
+    if (position->chunk > 0) {
+        sr_snapshot_position_pack(position, packed);
+        request.position = (ProtobufCBinaryData){sizeof(packed), packed};
+    }
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REQUEST;
+    envelope.snapshot_request = &request;
+    return sr_bulk_send(attempt->bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
+}
+
+/* The next frame, which must be of @kind. */
+static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kind,
+                  struct sr_frame *ret_frame, struct sr_err *err)
+{
+    int status = sr_bulk_receive(attempt->bulk, ret_frame, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__Envelope *envelope = ret_frame->envelope;
+    if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REJECTED) {
+        return sr_err_set(err, SR_REJECTED, "rejected by the sender: %.250s",
+                          envelope->snapshot_rejected->reason);
+    }
+    return envelope->message_case == kind
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "unexpected message of kind %d; expected kind %d",
+                            (int)envelope->message_case, (int)kind);
+}
+
+static void report_progress(struct attempt *attempt)
+{
+    struct sr_snapshot_receiver_metrics *metrics = &attempt->receiver->metrics;
+    sr_gauge_set(&metrics->progress_bytes, (int64_t)attempt->bytes);
+    sr_gauge_set(&metrics->size_bytes, (int64_t)attempt->total);
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    if (now_ns - attempt->logged_ns >= LOG_INTERVAL_NS) {
+        attempt->logged_ns = now_ns;
+        sr_log(SR_LOG_INFO, "snapshot", "receiving snapshot",
+               "member=%016" PRIx64 " received_bytes=%" PRIu64 " bytes=%" PRIu64, attempt->member,
+               attempt->bytes, attempt->total);
+    }
+}
+
+static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_snapshot_position position;
+    struct sr_frame frame;
+    sr_snapshot_writer_position(attempt->writer, &position);
+    int status = request_snapshot(attempt, &position, err);
+    if (status == SR_OK) {
+        status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN, &frame, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__SnapshotBegin *begin = frame.envelope->snapshot_begin;
+    attempt->index = begin->index;
+    attempt->total = begin->bytes;
+    attempt->bytes = begin->resumed ? position.bytes : 0;
+    sr_log(SR_LOG_INFO, "snapshot",
+           begin->resumed ? "resuming snapshot download" : "receiving snapshot",
+           "member=%016" PRIx64 " index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64
+           " bytes=%" PRIu64 " at=%" PRIu64,
+           attempt->member, begin->index, begin->term, begin->revision, begin->bytes,
+           attempt->bytes);
+    report_progress(attempt);
+    return begin->resumed || position.chunk == 0 ? SR_OK : restart_staging(attempt, err);
+}
+
+static int receive_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *err)
+{
+    struct sr_frame frame;
+    int status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK, &frame, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__SnapshotChunk *message = frame.envelope->snapshot_chunk;
+    struct sr_snapshot_chunk chunk = {
+        .number = message->number, .data = frame.payload, .last = message->last};
+    if (message->content.len != sizeof(chunk.content) ||
+        frame.payload.size > SR_SNAPSHOT_CHUNK_BYTES_MAX) {
+        return sr_err_set(err, SR_INVALID, "chunk %" PRIu64 " is malformed", message->number);
+    }
+    memcpy(chunk.content, message->content.data, sizeof(chunk.content));
+    status = sr_snapshot_writer_put(attempt->writer, &chunk, err);
+    if (status == SR_OK) {
+        attempt->bytes += frame.payload.size;
+        sr_count(&attempt->receiver->metrics.received_bytes, frame.payload.size);
+        report_progress(attempt);
+        *ret_last = chunk.last;
+    }
+    return status;
+}
+
+/* Whether log replication has overtaken the snapshot. */
+static bool is_obsolete(const struct attempt *attempt)
+{
+    return attempt->index != 0 &&
+           attempt->index <= sr_store_applied_index(attempt->receiver->options.store);
+}
+
+static int abort_attempt(struct attempt *attempt, struct sr_err *err)
+{
+    sr_log(SR_LOG_INFO, "snapshot", "snapshot no longer needed", "index=%" PRIu64, attempt->index);
+    return sr_err_set(err, SR_CLOSED, "the snapshot is no longer needed");
+}
+
+static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_snapshot_receiver *receiver = attempt->receiver;
+    sr_log(SR_LOG_INFO, "snapshot", "verifying snapshot", "bytes=%" PRIu64, attempt->bytes);
+    sr_bulk_close(attempt->bulk); /* the sender need not wait for that */
+    attempt->bulk = NULL;
+    int status = sr_snapshot_writer_finish(attempt->writer, err);
+    while (status == SR_NO_SPACE && sr_clock_sleep(PAUSE_MS, &receiver->stop)) {
+        status = sr_snapshot_writer_finish(attempt->writer, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    if (is_obsolete(attempt)) {
+        return abort_attempt(attempt, err);
+    }
+    sr_snapshot_writer_close(attempt->writer);
+    attempt->writer = NULL;
+    return receiver->options.complete(receiver->options.arg, err);
+}
+
+/* Checks whether an earlier run staged everything, but exited before verifying it. Discards that
+ * snapshot if it is no longer ahead of this node. */
+static int check_fully_staged(struct attempt *attempt, bool *ret_all, struct sr_err *err)
+{
+    uint64_t index = 0;
+    struct sr_snapshot_position position;
+    *ret_all = sr_snapshot_writer_is_complete(attempt->writer, &index);
+    attempt->index = index;
+    if (*ret_all && index <= sr_store_applied_index(attempt->receiver->options.store)) {
+        *ret_all = false;
+        return restart_staging(attempt, err);
+    }
+    sr_snapshot_writer_position(attempt->writer, &position);
+    attempt->bytes = position.bytes;
+    return SR_OK;
+}
+
+static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
+{
+    int status = stage(attempt, err);
+    if (status == SR_EXISTS) {
+        return SR_OK; /* a complete one only waits for the restart */
+    }
+    bool last = false;
+    bool all = false;
+    if (status == SR_OK) {
+        status = check_fully_staged(attempt, &all, err);
+    }
+    if (status == SR_OK && all) {
+        return finish_snapshot(attempt, err);
+    }
+    if (status == SR_OK) {
+        status = connect_to(attempt, err);
+    }
+    if (status == SR_OK) {
+        status = begin_snapshot(attempt, err);
+    }
+    while (status == SR_OK && !last) {
+        status =
+            is_obsolete(attempt) ? abort_attempt(attempt, err) : receive_chunk(attempt, &last, err);
+    }
+    return status == SR_OK ? finish_snapshot(attempt, err) : status;
+}
+
+/* Errors that would recur if the staged data were resumed. */
+static bool is_staging_corrupt(int status)
+{
+    return status == SR_CORRUPT || status == SR_FORMAT || status == SR_KEY;
+}
+
+/* Try once to fetch a snapshot from @member. Blocks. SR_OK: it is complete. */
+static int run_attempt(struct sr_snapshot_receiver *receiver, uint64_t member, struct sr_err *err)
+{
+    struct attempt attempt = {
+        .receiver = receiver, .member = member, .logged_ns = sr_clock_monotonic_ns()};
+    sr_gauge_set(&receiver->metrics.receiving, 1);
+    int status = fetch_snapshot(&attempt, err);
+    sr_bulk_close(attempt.bulk);
+    sr_snapshot_writer_close(attempt.writer);
+    if (is_staging_corrupt(status) || (status == SR_CLOSED && is_obsolete(&attempt))) {
+        (void)receiver->options.discard(receiver->options.arg, NULL);
+    }
+    sr_gauge_set(&receiver->metrics.receiving, 0);
+    sr_gauge_set(&receiver->metrics.size_bytes, 0);
+    sr_gauge_set(&receiver->metrics.progress_bytes, 0);
+    return status;
+}
+
+/* ---- The thread ---- */
 
 static uint64_t now_ms(void)
 {
@@ -48,7 +346,7 @@ static void *run_receiver(void *arg)
     while ((member = await_request(receiver)) != 0) {
         struct sr_err err = {0};
         uint64_t before = sr_counter_read(&receiver->metrics.received_bytes);
-        int status = sr_snapshot_receiver_attempt(receiver, member, &err);
+        int status = run_attempt(receiver, member, &err);
         if (status == SR_OK) {
             sr_count(&receiver->metrics.snapshots_received, 1);
             sr_log(SR_LOG_INFO, "snapshot", "snapshot received; restarting to install it", "");

@@ -1,12 +1,12 @@
 # The archive and manifest formats.
 strongroom_library(sr_archive
     SOURCES archive_check.c archive_digest.c archive_format.c archive_reader.c archive_writer.c
-        manifest.c manifest_check.c manifest_rules.c object_name.c signers.c restore/staging.c restore/staging_incremental.c
+        manifest.c manifest_check.c object_name.c signers.c restore/staging.c restore/staging_incremental.c
         restore/staging_subjects.c restore/staging_verify.c
     LINK sr_snapshot PkgConfig::libzstd)
 # Downloads, verifies, and restores the backups at a target.
 strongroom_library(sr_restore
     SOURCES restore/fetch.c restore/fetch_all.c parallel.c restore/plan.c restore/plan_base.c restore/plan_check.c restore/plan_clock.c restore/plan_list.c
-        restore/plan_manifests.c restore/plan_signer.c restore/restore_test.c restore/restore_test_workdir.c restore/stage.c
-        audit_segment.c restore/subject_keys.c restore/subject_keys_fetch.c verify/verify.c verify/verify_archive.c
+        restore/plan_manifests.c restore/plan_signer.c restore/restore_test.c restore/stage.c
+        audit_segment.c restore/subject_keys.c restore/subject_keys_fetch.c verify/verify.c
     LINK sr_target sr_archive)

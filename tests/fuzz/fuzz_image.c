@@ -13,7 +13,7 @@
  *
  * A snapshot that was taken over is one: made of what was staged, it has the same content.
  */
-#include "node/snapshot/receiver_attempt.c" /* without the thread and its pauses */
+#include "node/snapshot/receiver.c" /* to call run_attempt without the thread */
 
 #include "base/check.h"
 #include "proto/limits.h"
@@ -302,11 +302,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     cut_chunks();
     is_complete = false;
     if (sender.is_cut) {
-        (void)sr_snapshot_receiver_attempt(&receiver, SENDER, &err);
+        (void)run_attempt(&receiver, SENDER, &err);
         sender.is_cut = false;
     }
     if (!is_complete) {
-        (void)sr_snapshot_receiver_attempt(&receiver, SENDER, &err);
+        (void)run_attempt(&receiver, SENDER, &err);
     }
     if (is_complete) {
         check_taken_over();
