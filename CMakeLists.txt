@@ -4,7 +4,7 @@ project(strongroom VERSION 0.1.0 LANGUAGES C)
 set(STRONGROOM_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 option(BUILD_TESTING "build the tests" ON)
 option(STRONGROOM_FUZZ "build the fuzz targets (clang)" OFF)
-# Off for who only builds: a newer compiler warns of more. tests/run turns it on where CI is set.
+# Off by default, because newer compilers add warnings. tests/run enables it when CI is set.
 option(STRONGROOM_WERROR "treat warnings as errors" OFF)
 
 # Without a preset, build what the release preset builds.
@@ -34,14 +34,14 @@ if(raft_VERSION VERSION_LESS 0.22)
         "Run deploy/dependencies, which installs 0.22 from bookworm-backports.")
 endif()
 
-# Everything of ours links this: warnings and sanitizers live here alone.
+# Every project target links this; warnings and sanitizers are set only here.
 add_library(strongroom_options INTERFACE)
 target_compile_options(strongroom_options INTERFACE
     -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2
     -Wno-format-zero-length -Wimplicit-fallthrough -Wundef -Wvla -fno-common -fno-omit-frame-pointer
-    # Nobody replaces a function of ours at run time: so they may be inlined.
+    # Our functions are never interposed at run time, so they may be inlined.
     -fno-semantic-interposition -fno-plt
-    # Clang holds us to it for what the macros of protobuf-c's headers do.
+    # Clang reports this warning for the macros in protobuf-c's headers.
     $<$<C_COMPILER_ID:Clang>:-Wno-cast-qual>
     $<$<BOOL:${STRONGROOM_WERROR}>:-Werror>)
 target_compile_definitions(strongroom_options INTERFACE
@@ -57,7 +57,7 @@ if(STRONGROOM_FUZZ)
     target_compile_options(strongroom_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
-# strongroom_library(NAME SOURCES ... LINK ...): a static library of ours.
+# strongroom_library(NAME SOURCES ... LINK ...): defines a static library of the project.
 function(strongroom_library name)
     cmake_parse_arguments(ARG "" "" "SOURCES;LINK" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})

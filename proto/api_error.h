@@ -74,49 +74,50 @@ enum sr_grpc_code {
       "strongroom: key is longer than 32768 bytes, the longest that can be stored")                \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                                      \
       "strongroom: response is larger than 256 MiB or a quarter of the node's memory: "            \
-      "ask for it in pages, with limit")                                                           \
+      "paginate with limit")                                                                       \
     X(TXN_TOO_LONG, INVALID_ARGUMENT,                                                              \
-      "strongroom: a transaction that writes may look at 250000 keys: read ranges outside of it")  \
+      "strongroom: a writing transaction may examine at most 250000 keys: read ranges outside "    \
+      "of it")                                                                                     \
     X(RESULT_NOT_STORED, ALREADY_EXISTS,                                                           \
-      "strongroom: the request with this id took effect, its answer was too large to keep")        \
+      "strongroom: the request with this ID took effect, but its response was too large to "       \
+      "store")                                                                                     \
     X(REQUEST_ID_REUSED, INVALID_ARGUMENT,                                                         \
       "strongroom: request ID was already used for a different request: nothing was written; use " \
       "a new ID for each write")                                                                   \
     X(MEMBERSHIP_UNKNOWN, UNAVAILABLE,                                                             \
-      "strongroom: the record of the cluster's members is not there yet: try again")               \
+      "strongroom: cluster membership is not initialized yet: try again")                          \
     X(MEMBERSHIP_CHANGED, ABORTED,                                                                 \
-      "strongroom: the cluster's members have changed meanwhile: look again and repeat")           \
+      "strongroom: cluster membership changed concurrently: check it and try again")               \
     X(MEMBER_INVALID, INVALID_ARGUMENT,                                                            \
       "strongroom: the member's name, zone, addresses or token are not valid")                     \
     X(MEMBER_NAME_EXISTS, FAILED_PRECONDITION, "strongroom: another member has this name")         \
     X(MEMBER_REMOVED, FAILED_PRECONDITION,                                                         \
-      "strongroom: the id is that of a removed member, which never comes back")                    \
+      "strongroom: the ID belongs to a removed member and cannot be reused")                       \
     X(MEMBER_CLAIMED, FAILED_PRECONDITION,                                                         \
-      "strongroom: this place in the cluster is already taken")                                    \
+      "strongroom: another node has already joined as this member")                                \
     X(TOO_MANY_MEMBERS, FAILED_PRECONDITION, "strongroom: a cluster has at most 9 members")        \
     X(QUARANTINED, UNAVAILABLE,                                                                    \
-      "strongroom: this node's state differs from that of the other members: it does not serve "   \
-      "until it is rebuilt from them")                                                             \
+      "strongroom: this node is quarantined because its state differs from the other members: "    \
+      "rebuild it from them")                                                                      \
     X(ALARM_INVALID, INVALID_ARGUMENT, "strongroom: unknown alarm")                                \
     X(BACKUP_NO_CATALOG, UNAVAILABLE,                                                              \
-      "strongroom: the off-site record is not there yet: try again")                               \
-    X(BACKUP_CLAIMED, ABORTED, "strongroom: another member ships this, or has begun to")           \
-    X(BACKUP_CLAIM_LOST, ABORTED,                                                                  \
-      "strongroom: the right to ship this has passed to another member")                           \
+      "strongroom: the backup catalog is not initialized yet: try again")                          \
+    X(BACKUP_CLAIMED, ABORTED, "strongroom: another member holds the claim for this backup")       \
+    X(BACKUP_CLAIM_LOST, ABORTED, "strongroom: backup claim lost to another member")               \
     X(BACKUP_CATALOG_FULL, RESOURCE_EXHAUSTED,                                                     \
-      "strongroom: the off-site record has no room for more: prune snapshots or forget targets")   \
-    X(BACKUP_NOT_FOUND, NOT_FOUND, "strongroom: the off-site record has no such snapshot")         \
-    X(BACKUP_INVALID, INVALID_ARGUMENT, "strongroom: the off-site change is not valid")            \
+      "strongroom: the backup catalog is full: prune backups or remove targets")                   \
+    X(BACKUP_NOT_FOUND, NOT_FOUND, "strongroom: backup not found in the catalog")                  \
+    X(BACKUP_INVALID, INVALID_ARGUMENT, "strongroom: invalid change to the backup catalog")        \
     X(OUTCOME_UNKNOWN, UNAVAILABLE,                                                                \
-      "strongroom: this node stopped serving before it knew whether the write took effect")        \
-    X(STORE_FAILED, UNAVAILABLE,                                                                   \
-      "strongroom: this node cannot trust its disk and has stopped serving")                       \
+      "strongroom: outcome unknown: this node stopped serving before it knew whether the "         \
+      "write took effect")                                                                         \
+    X(STORE_FAILED, UNAVAILABLE, "strongroom: this node stopped serving after a storage failure")  \
     X(MEMBER_LEAVING, UNAVAILABLE, "strongroom: another member is still being removed: try again") \
     X(MEMBER_UNREACHABLE, FAILED_PRECONDITION,                                                     \
-      "strongroom: the member does not answer at the new address: start it there first")           \
+      "strongroom: the member is unreachable at the new address: start it there first")            \
     X(NOT_ADMINISTRATOR, PERMISSION_DENIED,                                                        \
-      "strongroom: only those in cluster.administrators may do this, and the identity in this "    \
-      "certificate is not among them")                                                             \
+      "strongroom: this operation requires a certificate whose identity is in "                    \
+      "cluster.administrators")                                                                    \
     X(LEASE_EXISTS, FAILED_PRECONDITION, "etcdserver: lease already exists")                       \
     X(LEASE_TTL_TOO_LARGE, OUT_OF_RANGE, "etcdserver: too large lease TTL")                        \
     X(USER_EMPTY, INVALID_ARGUMENT, "etcdserver: user name is empty")                              \
@@ -137,32 +138,32 @@ enum sr_grpc_code {
       "etcdserver: permission is not granted to the role")                                         \
     X(AUTH_NOT_ENABLED, FAILED_PRECONDITION, "etcdserver: authentication is not enabled")          \
     X(INVALID_TOKEN, UNAUTHENTICATED, "etcdserver: invalid auth token")                            \
-    X(LOGINS_BUSY, UNAVAILABLE, "strongroom: too many passwords wait to be checked: try again")    \
+    X(LOGINS_BUSY, UNAVAILABLE, "strongroom: too many pending password checks: try again")         \
     X(AUTH_PENDING, UNAVAILABLE,                                                                   \
-      "strongroom: this node has auth.required, and the leader has not enabled authentication "    \
-      "yet: try again")                                                                            \
+      "strongroom: auth.required is set on this node, but the leader has not enabled "             \
+      "authentication yet: try again")                                                             \
     X(AUTH_REQUIRED, FAILED_PRECONDITION,                                                          \
       "strongroom: authentication cannot be disabled while auth.required is set")                  \
     X(USERS_FULL, RESOURCE_EXHAUSTED,                                                              \
-      "strongroom: users, roles and permissions take more than 768 KiB together")                  \
+      "strongroom: users, roles, and permissions exceed 768 KiB in total")                         \
     X(USER_NAME_TOO_LONG, INVALID_ARGUMENT,                                                        \
       "strongroom: the name of a user or role is longer than 64 bytes (255 for a SPIFFE ID "       \
       "without a password)")                                                                       \
     X(HASH_INVALID, INVALID_ARGUMENT,                                                              \
       "strongroom: hashedPassword is not the base64 of a bcrypt string of cost 4 to 12")           \
     X(SUBJECT_KEY_CHANGED, UNAVAILABLE,                                                            \
-      "strongroom: the key of a subject has changed meanwhile: nothing was written, try again")    \
+      "strongroom: a subject key changed concurrently and nothing was written: try again")         \
     X(SUBJECTS_UNKNOWN, UNAVAILABLE,                                                               \
-      "strongroom: key: the cluster has not taken its pattern from erasure.subjects yet: all "     \
-      "members must have been seen with feature level 7, and patterns must not overlap")           \
+      "strongroom: key: the cluster has not applied its pattern from erasure.subjects yet: "       \
+      "all members must have started, and patterns must not overlap")                              \
     X(TOO_MANY_SUBJECTS, RESOURCE_EXHAUSTED,                                                       \
       "strongroom: a cluster has at most 16777216 subjects")                                       \
     X(NOT_A_SUBJECT, INVALID_ARGUMENT,                                                             \
-      "strongroom: subject: it is not exactly what a pattern of erasure.subjects names")           \
-    X(ERASURE_REASON, INVALID_ARGUMENT, "strongroom: reason: it must have 1 to 512 bytes")         \
+      "strongroom: subject: does not exactly match a pattern in erasure.subjects")                 \
+    X(ERASURE_REASON, INVALID_ARGUMENT, "strongroom: reason: must have 1 to 512 bytes")            \
     X(SUBJECT_PATTERN, INVALID_ARGUMENT,                                                           \
       "strongroom: erasure.subjects: a pattern overlaps another, or there are more than 16")       \
-    X(ERASURE_INVALID, INVALID_ARGUMENT, "strongroom: an impossible change of the subjects")       \
+    X(ERASURE_INVALID, INVALID_ARGUMENT, "strongroom: invalid change to the erasure state")        \
     X(SUBJECT_HIDDEN, FAILED_PRECONDITION, "strongroom: key: its subject is being erased")         \
     X(SUBJECT_NOT_HIDDEN, FAILED_PRECONDITION,                                                     \
       "strongroom: subject: it has no erasure in its grace period")                                \
@@ -171,19 +172,19 @@ enum sr_grpc_code {
     X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED,                                                         \
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
     X(SECOND_APPROVER, PERMISSION_DENIED,                                                          \
-      "strongroom: an erasure is confirmed by a name in cluster.administrators other than its "    \
-      "requester")                                                                                 \
+      "strongroom: an erasure must be confirmed by an identity in cluster.administrators "         \
+      "other than its requester")                                                                  \
     X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \
       "strongroom: the key was written during its release and was not deleted: try again")         \
     X(STREAM_SORT, UNIMPLEMENTED, "RangeStream does not support custom sort orders")               \
     X(STREAM_FILTER, UNIMPLEMENTED, "RangeStream does not support revision filters")               \
     X(NO_DOWNGRADE, UNIMPLEMENTED,                                                                 \
-      "strongroom: nodes of an older version can join at any time that cluster.max_feature_level " \
-      "allows: nothing has to be prepared")                                                        \
+      "strongroom: no downgrade preparation is needed: nodes of an older version can join "        \
+      "whenever cluster.max_feature_level allows it")                                              \
     X(TOO_MANY_LEASES, RESOURCE_EXHAUSTED, "strongroom: a cluster has at most 1048576 leases")     \
     X(EXPORT_DENIED, PERMISSION_DENIED,                                                            \
-      "strongroom: what is saved is in the clear: that takes the role `export`, which even root "  \
-      "has to be granted")
+      "strongroom: an etcd snapshot is unencrypted and requires the role `export`, which even "    \
+      "root must be granted")
 
 enum sr_api_error {
 #define X(name, code, text) SR_API_##name,

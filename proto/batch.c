@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes a batch command by command, and reads one the same way. batch.h has the format.
+ * Encodes and decodes command batches. See batch.h for the format.
  */
 #include "proto/batch.h"
 
@@ -48,13 +48,13 @@ int sr_batch_open(struct sr_batch_reader *batch, const uint8_t *data, size_t siz
     uint32_t count = sr_read_u32(&reader);
     uint64_t term = sr_read_u64(&reader);
     if (reader.failed) {
-        return sr_err_set(err, SR_CORRUPT, "batch: header cut short at %zu bytes", size);
+        return sr_err_set(err, SR_CORRUPT, "batch: header truncated at %zu bytes", size);
     }
     if (magic != BATCH_MAGIC) {
-        return sr_err_set(err, SR_CORRUPT, "batch: begins with %02x", magic);
+        return sr_err_set(err, SR_CORRUPT, "batch: invalid magic %02x", magic);
     }
     if (format != BATCH_FORMAT || incompatible != 0) {
-        return sr_err_set(err, SR_FORMAT, "batch: format %u features %#x are not known", format,
+        return sr_err_set(err, SR_FORMAT, "batch: unsupported format %u or features %#x", format,
                           incompatible);
     }
     struct sr_reader first = reader;
@@ -62,7 +62,7 @@ int sr_batch_open(struct sr_batch_reader *batch, const uint8_t *data, size_t siz
         (void)sr_read_bytes(&reader, sr_read_u32(&reader));
     }
     if (reader.failed) {
-        return sr_err_set(err, SR_CORRUPT, "batch: cut short: %u commands in %zu bytes", count,
+        return sr_err_set(err, SR_CORRUPT, "batch: truncated: %u commands in %zu bytes", count,
                           size);
     }
     if (sr_reader_left(&reader) > 0) {
@@ -80,6 +80,6 @@ bool sr_batch_next(struct sr_batch_reader *batch, struct sr_bytes *ret_command)
     }
     batch->left--;
     *ret_command = sr_read_bytes(&batch->reader, sr_read_u32(&batch->reader));
-    sr_check(!batch->reader.failed); /* walked by sr_batch_open */
+    sr_check(!batch->reader.failed); /* validated by sr_batch_open */
     return true;
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The payload of a log entry: a batch of packed commands.
+ * Defines the payload of a Raft log entry: a batch of packed commands.
  *
- *   magic u8 = 0xB1, format u8 = 1, compatible u8, incompatible u8, count u32, term u64,
- *   then per command: length u32, packed strongroom.Command
+ *    magic u8 = 0xB1, format u8 = 1, compatible u8, incompatible u8, count u32, term u64,
+ *    then per command: length u32, packed strongroom.Command
  *
- * Integers are big-endian. The term is that of the leader which made the batch: libraft does not
- * tell it to the code that applies the entry. A batch of another format, or with an incompatible
- * feature that is not known, is refused, never skipped. Compatible features are passed over.
+ * Integers are big-endian. The batch contains the term of the leader that created it, because
+ * libraft does not pass the term to apply. A batch with an unknown format or incompatible feature
+ * is rejected, never skipped. Unknown compatible features are ignored.
  */
 #ifndef SR_PROTO_BATCH_H
 #define SR_PROTO_BATCH_H
@@ -30,12 +30,11 @@ struct sr_batch_reader {
     uint32_t left;
 };
 
-/* Begin to read the batch @data, which must outlive @batch. All lengths in it are checked here, so
- * that sr_batch_next cannot fail half way through. SR_FORMAT: this version does not understand it.
- * SR_CORRUPT: it is no batch, or is cut short. */
+/* Starts reading the batch @data, which must outlive @batch. Validates all lengths, so that
+ * sr_batch_next cannot fail. SR_FORMAT: unsupported format. SR_CORRUPT: invalid or truncated. */
 int sr_batch_open(struct sr_batch_reader *batch, const uint8_t *data, size_t size,
                   struct sr_err *err);
-/* The next packed command in place; false at the end. */
+/* Returns the next packed command without copying, or false at the end. */
 bool sr_batch_next(struct sr_batch_reader *batch, struct sr_bytes *ret_command);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The share of the memory that each budget gets. docs/operations/sizing.md lists the results.
+ * Defines each budget's share of the memory. docs/operations/sizing.md lists the results.
  */
 #include "proto/budgets.h"
 
@@ -8,7 +8,7 @@
 
 #include "proto/limits.h"
 
-/* Less than 4 GiB, because the kernel of such a machine keeps a part for itself. */
+/* Below 4 GiB, because the kernel of a 4 GiB machine reserves some of it. */
 #define FULL_BUDGET_MEMORY_BYTES (UINT64_C(3) << 30)
 
 static const struct {

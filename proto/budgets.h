@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The budgets for less memory than this are the same as for this. */
+/* Less memory than this gets the same budgets as this amount. */
 #define SR_MEMORY_BYTES_MIN (UINT64_C(256) << 20)
 
 /* In bytes, unless noted otherwise. */
@@ -34,7 +34,7 @@ enum sr_budget {
 
 /* Derive the budgets from @memory_bytes. 0, as before the first call: memory is not limited. */
 void sr_budgets_set_memory(uint64_t memory_bytes);
-/* What was set last. */
+/* Returns the value last passed to sr_budgets_set_memory. */
 uint64_t sr_budgets_memory(void);
 
 size_t sr_budget(enum sr_budget budget);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs and unpacks commands. A command that unpacks may still lack something that apply needs, so
- * that is checked, too.
+ * Packs and unpacks commands, and checks that they contain the fields that apply needs.
  */
 #include "proto/command.h"
 
@@ -10,8 +9,8 @@
 #include "proto/message.h"
 #include "proto/put_command.h"
 
-/* A command that says nothing to this version says nothing to any other one: a field that this
- * version does not know has been refused before. */
+/* Names the missing operation, or returns NULL. Unknown fields have already been rejected, so a
+ * command that is empty in this version is empty in every version. */
 static const char *missing_field(const Strongroom__Command *command)
 {
     switch (command->operation_case) {
@@ -19,27 +18,27 @@ static const char *missing_field(const Strongroom__Command *command)
         return "an operation";
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE__NOT_SET
-                   ? "a change of the cluster"
+                   ? "a cluster change"
                    : NULL;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         return command->backup->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE__NOT_SET
-                   ? "an off-site change"
+                   ? "a backup change"
                    : NULL;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE__NOT_SET
-                   ? "a change of a lease"
+                   ? "a lease change"
                    : NULL;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
         return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE__NOT_SET
-                   ? "a change of users and roles"
+                   ? "an auth change"
                    : NULL;
     case STRONGROOM__COMMAND__OPERATION_AUDIT:
         return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE__NOT_SET
-                   ? "a change of the audit"
+                   ? "an audit change"
                    : NULL;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE__NOT_SET
-                   ? "a change of the subjects"
+                   ? "an erasure change"
                    : NULL;
     default:
         return NULL;
@@ -60,7 +59,8 @@ const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_b
         return NULL;
     }
     if (command->request_id.len != 0 && command->request_id.len != SR_REQUEST_ID_BYTES) {
-        (void)sr_err_set(err, SR_INVALID, "a request id of %zu bytes", command->request_id.len);
+        (void)sr_err_set(err, SR_INVALID, "invalid request ID of %zu bytes",
+                         command->request_id.len);
         return NULL;
     }
     return command;
@@ -96,7 +96,7 @@ enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_
     if (status == SR_OK) {
         return SR_API_NONE;
     }
-    sr_check(status == SR_LIMIT); /* we do not make what is malformed */
+    sr_check(status == SR_LIMIT); /* our own commands are never malformed */
     out->size = before;
     return SR_API_REQUEST_TOO_LARGE;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs commands for the log, and unpacks them again. A command is unpacked in the same way
- * when it is made, when it comes from another member, and when it is applied. So nothing gets into
- * the log that cannot be applied. Puts have a shortcut (put_command.h). Any thread.
+ * Packs and unpacks Raft log commands. A command is unpacked the same way when it is created,
+ * forwarded, and applied, so nothing that cannot be applied enters the log. Puts have a fast path
+ * (put_command.h). Thread-safe.
  */
 #ifndef SR_PROTO_COMMAND_H
 #define SR_PROTO_COMMAND_H
@@ -22,13 +22,12 @@
 const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_bytes packed,
                                              struct sr_err *err);
 
-/* Whether @packed may go into the log: it can be unpacked, in no more than SR_UNPACK_BYTES_MAX.
- * Status as above. */
+/* Checks that @packed may enter the log: it must unpack within SR_UNPACK_BYTES_MAX. Errors are as
+ * above. */
 int sr_command_check(struct sr_bytes packed, struct sr_err *err);
 
-/* Append the packed @command to @out, if it may go into the log. SR_API_REQUEST_TOO_LARGE: it is
- * larger than SR_REQUEST_BYTES_CEILING, or takes too much memory to unpack. Then @out is as before.
- */
+/* Packs @command and appends it to @out. Returns SR_API_REQUEST_TOO_LARGE and leaves @out unchanged
+ * if it exceeds SR_REQUEST_BYTES_CEILING or needs too much memory to unpack. */
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out);
 
 #endif

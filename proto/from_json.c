@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks the tree of the JSON beside the descriptor of the message, and packs what it finds.
+ * Walks the JSON tree alongside the message descriptor and emits the wire format.
  */
 #include "proto/from_json.h"
 
@@ -19,7 +19,7 @@ enum wire_type { WIRE_VARINT = 0, WIRE_BYTES = 2 };
 
 struct packer {
     struct sr_json_tree tree;
-    unsigned depth; /* messages that we are inside of */
+    unsigned depth; /* message nesting depth */
     struct sr_buf *out;
     struct sr_err *err;
 };
@@ -27,7 +27,7 @@ struct packer {
 static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor *descriptor,
                         json_t *json);
 
-/* ---- The wire ---- */
+/* ---- Wire format ---- */
 
 static size_t put_varint(uint8_t out[VARINT_BYTES_MAX], uint64_t value)
 {
@@ -51,7 +51,8 @@ static void append_tag(struct sr_buf *out, const ProtobufCFieldDescriptor *field
     append_varint(out, (uint64_t)field->id << 3 | wire_type);
 }
 
-/* Begin what has a length that is not known yet: one byte is kept for it. Returns where. */
+/* Starts a length-delimited field, reserving one byte for its length. Returns the content
+ * offset. */
 static size_t begin_length(struct sr_buf *out)
 {
     sr_buf_append_u8(out, 0);
@@ -77,7 +78,7 @@ struct integer {
     uint64_t size; /* without the sign */
 };
 
-/* False: @digits is no whole number, or one of more than 64 bits. */
+/* Returns false if @digits is not an integer that fits in 64 bits. */
 static bool parse_integer(struct sr_bytes digits, struct integer *ret)
 {
     bool is_negative = digits.size > 0 && digits.data[0] == '-';
@@ -106,7 +107,7 @@ static bool encode_integer(ProtobufCType type, const struct integer *integer, ui
     return integer->is_negative ? has_sign && integer->size <= max + 1 : integer->size <= max;
 }
 
-/* What goes on the wire for @json, a number or a text. False: a field of @type cannot hold it. */
+/* Gets the wire value of @json, a number or string. Returns false if it does not fit @type. */
 static bool read_integer(const struct packer *packer, ProtobufCType type, const json_t *json,
                          uint64_t *ret)
 {
@@ -132,7 +133,7 @@ static int pack_integer(struct packer *packer, const ProtobufCFieldDescriptor *f
         return sr_err_set(packer->err, SR_INVALID, "a number is expected");
     }
     if (!read_integer(packer, field->type, json, &value)) {
-        return sr_err_set(packer->err, SR_INVALID, "not a whole number that it can hold");
+        return sr_err_set(packer->err, SR_INVALID, "not an integer in the field's range");
     }
     return pack_varint(packer, field, value);
 }
@@ -143,10 +144,10 @@ static int pack_enum(struct packer *packer, const ProtobufCFieldDescriptor *fiel
         uint64_t number = 0;
         return read_integer(packer, PROTOBUF_C_TYPE_INT32, json, &number)
                    ? pack_varint(packer, field, number)
-                   : sr_err_set(packer->err, SR_INVALID, "not the number of a choice");
+                   : sr_err_set(packer->err, SR_INVALID, "invalid enum number");
     }
     if (!json_is_string(json)) {
-        return sr_err_set(packer->err, SR_INVALID, "the name of a choice is expected");
+        return sr_err_set(packer->err, SR_INVALID, "an enum name is expected");
     }
     const ProtobufCEnumDescriptor *choices = field->descriptor;
     for (unsigned i = 0; i < choices->n_values; i++) {
@@ -154,7 +155,7 @@ static int pack_enum(struct packer *packer, const ProtobufCFieldDescriptor *fiel
             return pack_varint(packer, field, (uint64_t)choices->values[i].value);
         }
     }
-    return sr_err_set(packer->err, SR_INVALID, "it has no choice of this name");
+    return sr_err_set(packer->err, SR_INVALID, "unknown enum name");
 }
 
 /* ---- Other fields ---- */
@@ -170,12 +171,12 @@ static int pack_bool(struct packer *packer, const ProtobufCFieldDescriptor *fiel
 static int pack_text(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
     if (!json_is_string(json)) {
-        return sr_err_set(packer->err, SR_INVALID, "a text is expected");
+        return sr_err_set(packer->err, SR_INVALID, "a string is expected");
     }
     struct sr_bytes text = sr_json_utf8(json);
     bool is_string = field->type == PROTOBUF_C_TYPE_STRING;
     if (is_string && text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
-        return sr_err_set(packer->err, SR_INVALID, "it has a zero byte"); /* as in message.c */
+        return sr_err_set(packer->err, SR_INVALID, "contains a NUL byte"); /* as in message.c */
     }
     append_tag(packer->out, field, WIRE_BYTES);
     size_t begin = begin_length(packer->out);
@@ -199,7 +200,7 @@ static int pack_nested(struct packer *packer, const ProtobufCFieldDescriptor *fi
     return status;
 }
 
-/* One value, of a field that may have several. */
+/* Packs one value of a possibly repeated field. */
 static int pack_value(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
     switch (field->type) {
@@ -269,7 +270,7 @@ static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescript
     return NULL;
 }
 
-/* A field that comes twice has no clear meaning, nor have two of which only one can be set. */
+/* Detects a repeated field name or a second member of a oneof; both are ambiguous. */
 static bool is_duplicate_field(const ProtobufCMessageDescriptor *descriptor,
                                const ProtobufCFieldDescriptor *field, uint64_t *seen)
 {
@@ -287,7 +288,8 @@ static bool is_duplicate_field(const ProtobufCMessageDescriptor *descriptor,
     return is_duplicate;
 }
 
-/* Of a long path, an error names only the beginning: the reason has to fit, too. */
+/* Prefixes the error with the field name. Long paths are truncated so that the reason still
+ * fits. */
 static int name_field(const struct packer *packer, const ProtobufCFieldDescriptor *field,
                       int status)
 {
@@ -317,7 +319,8 @@ static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor 
         }
         int status =
             is_duplicate_field(descriptor, field, &seen)
-                ? sr_err_set(packer->err, SR_INVALID, "given twice, or beside another choice")
+                ? sr_err_set(packer->err, SR_INVALID,
+                             "duplicate field, or conflicts with another field of its oneof")
                 : pack_field(packer, field, value);
         if (status != SR_OK) {
             return name_field(packer, field, status);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The table of the JSON gateway: a row gives the path of a method and its messages.
+ * Maps the JSON gateway's HTTP paths to gRPC methods and their messages.
  */
 #include "proto/gateway.h"
 
@@ -13,7 +13,7 @@
 #include "proto/rpc.pb-c.h"
 #include "proto/watch.pb-c.h"
 
-/* The busiest come first, since the search begins there. etcd has three methods of leases twice. */
+/* Searched linearly, so the busiest come first. As in etcd, three lease methods have two paths. */
 static const struct sr_gateway_method methods[] = {
     {"/kv/range", "/etcdserverpb.KV/Range", &etcdserverpb__range_request__descriptor,
      &etcdserverpb__range_response__descriptor},

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Every limit of the product, and the reason for its value. The code that enforces a limit decides
- * what happens there: it gives a clear error, or stops reading until there is room. A node with
- * little memory has lower values for some of them (proto/budgets.h).
+ * Defines every limit of the product and the reason for its value. The code that enforces a limit
+ * either returns a clear error or applies backpressure. Nodes with little memory lower some of them
+ * (proto/budgets.h).
  */
 #ifndef SR_PROTO_LIMITS_H
 #define SR_PROTO_LIMITS_H
@@ -18,20 +18,20 @@
 #define SR_REQUEST_BYTES_CEILING (3584 * 1024)
 /* etcd's gRPC bound: the default request limit and 512 KiB of overhead. It follows the setting. */
 #define SR_MESSAGE_BYTES_MAX (2048 * 1024)
-/* etcd's --max-txn-ops. A nested transaction gets what its parent has left. */
+/* etcd's --max-txn-ops. A nested transaction gets its parent's remaining budget. */
 #define SR_TXN_OPS_MAX 128
-/* Keys that a transaction which writes may look at, in compares and ranges of more than one key.
- * All other writes wait for it, and this many take some tenths of a second. Kubernetes and Patroni
- * look at single keys, locks and elections at one key for each client that waits. Reads and deletes
- * on their own have no such limit, nor have transactions that only read, which run in slices. */
+/* Keys that a writing transaction may examine in multi-key compares and ranges. It blocks all other
+ * writes, and this many take a few tenths of a second. Kubernetes and Patroni examine single keys;
+ * locks and elections examine one key per waiter. The limit does not apply to plain reads and
+ * deletes, or to read-only transactions, which run in batches. */
 #define SR_TXN_COST_MAX 250000
 /* Deleted keys count toward that only in a transaction that covers one key with more intervals than
  * this, in its compares and both branches. A lock or an election has two. */
 #define SR_TXN_FREE_PASSES_MAX 8
-/* How deep messages may be nested. protobuf-c recurses without a limit, so a deeper one is refused
- * before. etcd's budget rule allows a txn inside a txn 127 times, at two message levels each. */
+/* Maximum message nesting, checked before unpacking because protobuf-c recurses without a limit.
+ * etcd's operation budget allows 127 nested transactions, at two message levels each. */
 #define SR_MESSAGE_DEPTH_MAX 300
-/* One unary answer. For a larger Range the client gets an error that tells it to use pages. */
+/* One unary response. A larger Range fails with an error that suggests pagination. */
 #define SR_RESPONSE_BYTES_MAX (256 * 1024 * 1024)
 /* Memory that unpacking one message may take: many tiny fields cost more than their bytes. The
  * whole command is measured before it is proposed. */
@@ -39,7 +39,7 @@
 /* The same for a command that is being applied. No command of SR_BATCH_BYTES_MAX can take more: a
  * packed byte takes less than 140 bytes of memory. */
 #define SR_APPLY_UNPACK_BYTES_MAX (640 * 1024 * 1024)
-/* A remembered answer of a request with an id; larger ones are remembered without content. */
+/* A response stored for deduplication. For larger ones, only the request ID is stored. */
 #define SR_DEDUP_RESULT_BYTES_MAX (16 * 1024)
 /* Maximum number of request IDs kept for deduplication: ten minutes at 10,000 requests per second,
  * at about 32 bytes of memory each. Beyond that, requests with new IDs are rejected. */
@@ -50,15 +50,16 @@
 
 /* ---- Subjects that can be erased ---- */
 
-/* Subjects that ever had a key, erased ones included. Beyond, writes for new ones are refused. */
+/* Subjects that ever had a key, including erased ones. Writes for further subjects are rejected. */
 #define SR_SUBJECTS_MAX              (1u << 24)
 #define SR_SUBJECT_PATTERNS_MAX      16
 #define SR_SUBJECT_PATTERN_BYTES_MAX 127
-/* A command whose values were sealed after it was weighed. That leaves room for 13,000 of them. */
+/* A command whose values were encrypted after its size was checked. The margin allows for 13,000
+ * encrypted values. */
 #define SR_ENCRYPTED_COMMAND_BYTES_MAX (SR_BATCH_BYTES_MAX - 4096)
-/* The reason for an erasure, and what keeps one from being completed. */
+/* The reason for an erasure, or the error that blocks it. */
 #define SR_ERASURE_TEXT_BYTES_MAX 512
-/* Erasures that the record names while they are not complete. Further ones are only counted. */
+/* Incomplete erasures that are listed in the erasure state. Further ones are only counted. */
 #define SR_ERASURES_LISTED_MAX 128
 /* The packed list of erasures in their grace period: about 6,000 with short names. */
 #define SR_HIDDEN_LIST_BYTES_MAX ((size_t)384 * 1024)
@@ -67,25 +68,25 @@
 
 /* ---- Leases ---- */
 
-/* etcd's bounds, in seconds. The least is one and a half of its election timeouts, of 1 s. */
+/* etcd's bounds, in seconds. The minimum is 1.5 times its election timeout of 1 s, rounded up. */
 #define SR_LEASE_TTL_MIN 2
 #define SR_LEASE_TTL_MAX INT64_C(9000000000)
-/* Leases at a time. Each takes about 100 bytes of memory. Beyond, no more are granted. */
+/* Concurrent leases, at about 100 bytes of memory each. Further grants are rejected. */
 #define SR_LEASES_MAX (1 << 20)
-/* Leases that the leader ends in one tick. The others follow in the next ones. */
+/* Leases that the leader expires per tick. The rest follow in later ticks. */
 #define SR_LEASES_EXPIRED_MAX 1000
-/* Leases that a member asks the leader about in one question, which must fit into one envelope. */
+/* Leases in one query to the leader, which must fit in one envelope. */
 #define SR_LEASE_QUERIES_MAX 8192
-/* Renewals of one stream that are not answered yet. Beyond, no more are read from it. */
+/* Pending keepalives of one stream. At this limit, the node stops reading from the stream. */
 #define SR_RENEWALS_WAITING_MAX 4096
 
 /* ---- Client connections ---- */
 
-/* Client connections of one node. Each costs about 100 KiB at rest. One host may have three
- * quarters of them, so that it cannot keep all others out. */
+/* Client connections per node, at about 100 KiB each when idle. One host may use three quarters of
+ * them, so that it cannot lock out all others. */
 #define SR_CONNECTIONS_MAX 10000
-/* Further connections, which have not shown a certificate yet. Beyond, silent and old ones are
- * closed (node/net/handshakes.h). */
+/* Additional connections that have not yet presented a certificate. At this limit, silent and old
+ * ones are closed (node/net/handshakes.h). */
 #define SR_PENDING_HANDSHAKES_MAX 256
 /* Descriptors that clients never get: 256 for connections without a certificate yet, 192 for the
  * peer port, 80 for the admin port, and the rest for the log, the state, snapshots, targets and
@@ -93,25 +94,24 @@
 #define SR_DESCRIPTORS_RESERVED 704
 /* Memory of all open calls, at about 3.5 KiB each. Beyond, new calls are rejected. */
 #define SR_CALL_BYTES_MAX ((size_t)512 * 1024 * 1024)
-/* Bytes of answers that wait in one connection. Beyond, its next calls wait. */
+/* Response bytes queued on one connection. At this limit, its further calls wait. */
 #define SR_CONNECTION_WRITE_BYTES_MAX (4 * 1024 * 1024)
-/* Bytes of large requests of one connection that are not answered yet. Beyond, the HTTP/2 windows
- * of further ones stay shut. */
+/* Bytes of large pending requests on one connection. At this limit, the HTTP/2 windows of further
+ * requests stay closed. */
 #define SR_CONNECTION_BODY_BYTES_MAX (16 * 1024 * 1024)
 /* Request bodies that are arriving on all connections. Beyond, the slowest are rejected, and
  * beyond one and a half times as much, all but the smallest. */
 #define SR_BODY_BYTES_MAX ((size_t)256 * 1024 * 1024)
-/* Request bodies that are being served. Beyond, complete requests wait. This is less than
- * SR_PROPOSAL_BYTES_WAITING_MAX, at which they would be refused. */
+/* Request bodies being served. At this limit, complete requests wait. It is below
+ * SR_PROPOSAL_BYTES_WAITING_MAX, at which they would be rejected. */
 #define SR_BODY_BYTES_SERVED_MAX ((size_t)48 * 1024 * 1024)
-/* Answers of all connections that are being made or sent: room for two of the largest. Beyond,
- * reads wait, and clients that hardly take their answers are cut off. */
+/* Responses being built or sent on all connections: enough for two of the largest. At this limit,
+ * reads wait and very slow clients are disconnected. */
 #define SR_RESPONSE_BYTES_TOTAL_MAX ((size_t)512 * 1024 * 1024)
-/* One message of a client that sends several in a call. It has room for a watch of the longest
- * range. */
+/* One message of a client stream. It fits a watch request with the longest range. */
 #define SR_STREAM_MESSAGE_BYTES_MAX ((uint32_t)2 * SR_KEY_BYTES_MAX + 2048)
-/* Messages of a stream that its client has not taken yet. While less than half of this waits, one
- * more message may be larger. */
+/* Unsent messages of a server stream. While less than half of this is queued, one more message may
+ * exceed it. */
 #define SR_STREAM_BYTES_WAITING_MAX ((size_t)1024 * 1024)
 /* Watchers on a node, of about 240 bytes each, and all their keys and range ends. More are
  * rejected. */
@@ -119,7 +119,7 @@
 #define SR_WATCHED_KEYS_BYTES_MAX ((int64_t)256 * 1024 * 1024)
 /* One message of a RangeStream, unless a single value is larger. */
 #define SR_RANGE_CHUNK_BYTES_MAX ((size_t)256 * 1024)
-/* Bytes a second that any line can carry. Slower bodies are refused after half a minute. */
+/* Minimum request body rate in bytes per second. Slower bodies are rejected after 30 seconds. */
 #define SR_BODY_RATE_MIN UINT64_C(8192)
 /* From the first byte of a request's headers to the last. */
 #define SR_HEAD_TIMEOUT_MS 10000
@@ -127,32 +127,31 @@
 #define SR_HEADER_BYTES_MAX (16 * 1024)
 /* From TCP accept to the end of TLS handshake and HTTP/2 preface, or to a member's hello. */
 #define SR_HANDSHAKE_TIMEOUT_MS 10000
-/* From TCP accept to the first byte: every client speaks at once. */
+/* From TCP accept to the first byte. Every client sends immediately. */
 #define SR_FIRST_BYTE_TIMEOUT_MS 3000
 
 /* ---- Consensus ---- */
 
-/* Commands that wait to be proposed or forwarded, in number and bytes. Beyond, they are refused. */
+/* Commands waiting to be proposed or forwarded, by count and bytes. Further ones are rejected. */
 #define SR_PROPOSALS_WAITING_MAX      16384
 #define SR_PROPOSAL_BYTES_WAITING_MAX (64 * 1024 * 1024)
-/* One log entry. It has room for a command of the largest size. Several commands share an entry
- * only up to the second size. */
+/* One log entry, which fits the largest command. Several commands share an entry only up to the
+ * fill size. */
 #define SR_BATCH_BYTES_MAX    (4 * 1024 * 1024)
 #define SR_BATCH_FILL_BYTES   (2 * 1024 * 1024)
 #define SR_BATCH_COMMANDS_MAX 4096
-/* Entries that the leader sends to a follower before it waits for an answer. */
+/* Unacknowledged entries in flight from the leader to one follower. */
 #define SR_INFLIGHT_ENTRIES_MAX 1024
-/* Reads that wait for a read index. Beyond, they are refused. */
+/* Reads waiting for a read index. Further ones are rejected. */
 #define SR_READS_WAITING_MAX 65536
 /* Committed and not yet applied, in entries and bytes. Beyond, the leader stops proposing. */
 #define SR_APPLY_ENTRIES_MAX 4096
 #define SR_APPLY_BYTES_MAX   (64 * 1024 * 1024)
-/* Calls of one client loop that wait for consensus or for their turn to read. Beyond, they are
- * refused. */
+/* Calls of one client event loop that wait for consensus or a read. Further ones are rejected. */
 #define SR_CALLS_WAITING_MAX 65536
-/* Long reads, of more than one slice, that a client loop works on at a time. The others wait. */
+/* Concurrent multi-batch reads per client event loop. Others wait. */
 #define SR_LONG_READS_MAX 8
-/* A node whose disk takes longer for a write is not ready. If it leads, it gives up leadership. */
+/* A node whose disk write takes longer is not ready, and steps down if it is the leader. */
 #define SR_DISK_STALL_TIMEOUT_MS 2000
 /* How long a call waits for consensus, without reading. etcd: 5 s and two election timeouts. */
 #define SR_REQUEST_TIMEOUT_MS 5000
@@ -169,50 +168,49 @@
 /* Bytes that wait to be written to one peer. Beyond, messages are dropped, and Raft sends them
  * again. */
 #define SR_PEER_WRITE_BYTES_MAX (32 * 1024 * 1024)
-/* Bulk connections that are served at a time, each by a thread: this many for snapshots, and as
- * many for nodes that join. One certificate may have half of them, so that it cannot keep all
- * others waiting. */
+/* Concurrent bulk connections, each served by a thread: this many for snapshots, and as many for
+ * joining nodes. One certificate may use half of them, so that it cannot starve the others. */
 #define SR_PEER_BULK_MAX          4
 #define SR_PEER_BULK_PER_CERT_MAX 2
-/* Bytes a second of a frame on a bulk connection. A slower frame is given up. */
+/* Minimum rate of a frame on a bulk connection, in bytes per second. Slower frames are aborted. */
 #define SR_PEER_BULK_RATE_MIN (64 * 1024)
-/* The lowest limit for the rate of snapshots, in bytes a second. With a lower one, and as many
- * connections as there may be, each would be silent for longer than the other side waits, and no
- * snapshot would ever arrive. */
+/* The lowest configurable snapshot rate, in bytes per second. With less, and the maximum number of
+ * connections, each would be idle longer than the receiver's timeout, and no snapshot would
+ * complete. */
 #define SR_SNAPSHOT_RATE_MIN (1024 * 1024)
 
 /* ---- Cluster ---- */
 
-/* Seven voters and two learners. More voters would make a majority slower, and nothing safer. */
+/* Seven voters and two learners. More voters would slow commits without adding safety. */
 #define SR_MEMBERS_MAX 9
 /* Links of a node: to members, and to removed members that may still vote. */
 #define SR_PEERS_MAX (2 * SR_MEMBERS_MAX)
 /* Names in cluster.administrators. */
 #define SR_ADMINISTRATORS_MAX 64
-/* How much log the leader keeps for a follower that fetches a snapshot: this many times what it
- * keeps anyway, but at least so many bytes, and for so long at most. Beyond, the follower starts
- * over. */
+/* The log that the leader retains for a follower that is fetching a snapshot: this multiple of its
+ * normal retention, but at least the minimum size, and for at most the maximum time. After that,
+ * the follower starts over. */
 #define SR_RETENTION_FACTOR    4
 #define SR_RETENTION_BYTES_MIN ((uint64_t)256 * 1024 * 1024)
 #define SR_SNAPSHOT_PIN_MS_MAX ((uint64_t)2 * 3600 * 1000)
 /* A configuration entry of SR_MEMBERS_MAX members, as libraft packs it: 9 bytes, and for each
  * member an id, a short name of ours and a role. */
 #define SR_CONFIGURATION_BYTES_MAX 512
-/* etcd's limit for members that only learn: each costs the leader a full copy of its traffic. */
+/* etcd's limit on learners. Each costs the leader a full copy of its replication traffic. */
 #define SR_LEARNERS_MAX 1
 /* Client URLs of one member. */
 #define SR_CLIENT_URLS_MAX 16
-/* Ids of removed members that are remembered, to tell those that they were removed. Older ones are
- * refused as unknown. */
+/* IDs of removed members that are kept in order to notify them of their removal. Older ones are
+ * rejected as unknown. */
 #define SR_REMOVED_MAX 4096
 /* Two kinds for each member. */
 #define SR_ALARMS_MAX (2 * (SR_MEMBERS_MAX + 1)) /* member 0 is the cluster */
-/* SHA-256 of a token that claims a place in the cluster. */
+/* SHA-256 of a join token. */
 #define SR_TOKEN_HASH_BYTES 32
 
-/* No term that is further ahead of our own is believed: elections cannot have led there. Two of
- * them a second would need three months. And a liar needs 2^40 steps of this size to use up all
- * terms, each with a write to the disk. */
+/* A term further ahead of the local term is rejected, because elections cannot have produced it: at
+ * two per second, they would take three months. A faulty peer needs 2^40 such steps, each with a
+ * disk write, to exhaust the terms. */
 #define SR_TERM_JUMP_MAX ((uint64_t)1 << 24)
 
 /* ---- Users ---- */
@@ -220,48 +218,48 @@
 /* Names of roles, and of users with a password, whose sessions each hold the name. A user without a
  * password may instead be named by a SPIFFE ID, of up to SR_ACTOR_BYTES_MAX. */
 #define SR_USER_NAME_BYTES_MAX 64
-/* All users, roles and permissions: about 5000 users. Every change packs them again. They and the
- * sessions fit into the first chunk of a snapshot, beside the other parts. */
+/* All users, roles, and permissions: about 5,000 users. Every change repacks them. Together with
+ * the sessions and the other system records, they fit in the first chunk of a snapshot. */
 #define SR_USERS_BYTES_MAX ((size_t)768 * 1024)
-/* Sessions of all users, and of one. The oldest end first. A user needs no more than two on each
- * client loop of each node, since these share them. */
+/* Sessions in total and per user; the oldest are evicted first. Client event loops share sessions,
+ * so a user needs at most two per loop on each node. */
 #define SR_SESSIONS_MAX          4096
 #define SR_SESSIONS_PER_USER_MAX 256
-/* Users whose wrong passwords are counted. The oldest are forgotten first. */
+/* Users whose failed logins are counted. The oldest are evicted first. */
 #define SR_FAILED_LOGINS_MAX 1024
-/* Passwords that wait to be hashed or checked, on all client loops. Beyond, logins are refused. */
+/* Passwords waiting to be hashed or verified, on all event loops. Further logins are rejected. */
 #define SR_PASSWORDS_WAITING_MAX 256
 /* Wrong passwords that a node recognizes, so that their repeats do not count toward a lockout. */
 #define SR_WRONG_PASSWORDS_MAX 1024
-/* A longer password is refused: hashing it would take others' time. */
+/* Longer passwords are rejected, because hashing them would delay other logins. */
 #define SR_PASSWORD_BYTES_MAX 1024
-/* Users whose last good login a client loop remembers. */
+/* Users whose last successful login each client event loop caches. */
 #define SR_LOGIN_CACHE_MAX 256
 
 /* ---- Backups ---- */
 
-/* Backup targets in the configuration, and in the catalogue. */
+/* Backup targets in the configuration and in the catalog. */
 #define SR_BACKUP_TARGETS_MAX 8
-/* Full backups in the catalogue, of all targets. Each takes about 200 bytes, and every change packs
- * the whole catalogue again. */
+/* Full backups in the catalog, for all targets. Each takes about 200 bytes, and every change
+ * repacks the entire catalog. */
 #define SR_BACKUP_ENTRIES_MAX 1024
-/* Manifests under earlier names of targets that a full one vouches for: entries, and last changes.
- */
+/* Manifests under former target names that a full backup's manifest lists: the full backups, and
+ * each target's last incremental backup. */
 #define SR_BACKUP_RENAMED_MAX (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX)
-/* Archive secrets from before a removal. Their public halves still tell which archives are our own,
- * for as long as these may be kept: who replaces three members each month has 36 removals a year.
- * Each takes 100 bytes of the manifest of a snapshot. */
+/* Retired backup secrets. Their public keys identify the cluster's own backups for as long as those
+ * are retained; replacing three members a month retires 36 a year. Each adds 100 bytes to a full
+ * backup's manifest. */
 #define SR_BACKUP_RETIRED_KEYS_MAX 256
-/* The newest of them are in the manifests of changes, of which there are thousands a day. */
+/* Incremental manifests, of which there are thousands a day, contain only the newest of them. */
 #define SR_INCREMENTAL_RETIRED_KEYS_MAX 32
 #define SR_BACKUP_NAME_BYTES_MAX        64 /* of a target */
-/* The reason why a backup or a restore test failed. Longer ones are cut. */
+/* The failure reason of a backup or restore test. Longer ones are truncated. */
 #define SR_BACKUP_REASON_BYTES_MAX 256
 
 /* ---- Storage ---- */
 
-/* A memtable is frozen and flushed at any of these three limits. Two of them, one that fills and
- * one that is flushed, are the node's largest memory. */
+/* A memtable is frozen and flushed at any of these three limits. The active and the flushing
+ * memtable together are the node's largest use of memory. */
 #define SR_MEMTABLE_ENTRIES_MAX 25000
 #define SR_MEMTABLE_BYTES_MAX   (32 * 1024 * 1024)
 #define SR_FLUSH_INTERVAL_MS    2000
@@ -270,17 +268,17 @@
  * a put. But a restart reads all of them again, with their values: hence the second limit. */
 #define SR_INDEX_BUFFER_ENTRIES_MAX     200000
 #define SR_INDEX_BUFFER_VALUE_BYTES_MAX ((size_t)128 * 1024 * 1024)
-/* Records are split into pieces of this size in LMDB. Two fill a page, so that there are no
- * overflow pages. */
+/* Records are split into chunks of this size in LMDB. Two fill a page, which avoids overflow
+ * pages. */
 #define SR_RECORD_CHUNK_BYTES 2012
 /* LMDB readers: a view for each client loop, snapshots, tools. */
 #define SR_VIEWS_MAX 126
-/* The keys, or KiB of values, that a long read looks at before it lets others use its loop. */
+/* The keys, or KiB of values, that a long read processes before it yields its event loop. */
 #define SR_READ_BATCH_KEYS 1000
-/* Snapshots of the state that are being read at a time. */
+/* Concurrent snapshot readers. */
 #define SR_SNAPSHOT_READERS_MAX 8
-/* Compaction leaves old versions for the next incremental backup: at most this many revisions, and
- * no longer than this after the last backup asked for them. */
+/* Compaction retains old versions for the next incremental backup: at most this many revisions, and
+ * at most this long after the last backup requested them. */
 #define SR_KEEP_REVISIONS_MAX ((int64_t)500000)
 #define SR_KEEP_MS_MAX        ((uint64_t)10 * 60 * 1000)
 /* Versions that compaction removes in one transaction. */
@@ -292,7 +290,7 @@
 /* One of these prefixes. The policy must fit into the first chunk of a snapshot. */
 #define SR_AUDIT_PREFIX_BYTES_MAX 465
 
-/* What the audit keeps of a connection: the serial number of its certificate, and its address. */
+/* What the audit log records of a connection: its certificate's serial number and its address. */
 #define SR_SERIAL_BYTES_MAX 20
 #define SR_CLIENT_BYTES_MAX 96
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks the form of names, addresses and URLs, and of a whole member. Nothing here looks up a
- * host. The names of alarms are here, too.
+ * Validates the syntax of names, addresses, URLs, and members, without resolving hosts. Also names
+ * alarms.
  */
 #include "proto/member.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What names and addresses of members may look like. The same rules hold in the configuration of a
- * node, in requests and in the cluster record. Pure functions for any thread. Texts end with a 0.
+ * Validates member names and addresses. The same rules apply to node configurations, requests, and
+ * the membership. All functions are pure and take NUL-terminated strings.
  */
 #ifndef SR_PROTO_MEMBER_H
 #define SR_PROTO_MEMBER_H
@@ -24,12 +24,12 @@ bool sr_split_address(const char *text, char ret_host[SR_HOST_BYTES_MAX + 1]);
 bool sr_is_address(const char *text);
 /* https://host:port, without a path. */
 bool sr_is_client_url(const char *text);
-/* The address in a peer URL of etcd's tools, which begins with http:// or https://. NULL if @text
- * is not one. Links between members always use TLS, whatever the scheme says. */
+/* Returns the address in an etcd-style peer URL (http:// or https://), or NULL if @text is invalid.
+ * Peer links always use TLS, regardless of the scheme. */
 const char *sr_peer_url_address(const char *text);
 
-/* Whether the cluster record can take @member, with its texts, counts and sizes. If @vacant, name
- * and zone may be empty, as in a place that no node has claimed yet. */
+/* Returns whether @member is valid for the membership. If @vacant, the name and zone may be empty,
+ * as in a member slot that no node has claimed yet. */
 bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant);
 
 /* "NOSPACE" or "CORRUPT", as in etcd; "UNKNOWN" for an alarm that this version does not know. */

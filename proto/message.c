@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks through the wire format of a message before protobuf-c sees it. The walk does not recurse:
- * it keeps an array of the messages that it is inside of, whose size bounds how deep they are
- * nested.
+ * Validates a message's wire format before protobuf-c parses it. The walk is iterative, with a
+ * fixed-size stack that bounds the nesting depth.
  */
 #include "proto/message.h"
 
@@ -15,7 +14,7 @@
 enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 
 #define VARINT_BYTES_MAX 10
-/* Tags and lengths: protobuf-c reads no longer ones. */
+/* protobuf-c's limit for tags and lengths. */
 #define SHORT_VARINT_BYTES_MAX 5
 #define FIELD_NUMBER_MAX       ((UINT64_C(1) << 29) - 1)
 /* protobuf-c counts in int. */
@@ -78,7 +77,7 @@ static enum wire_type wire_type_of(const ProtobufCFieldDescriptor *field)
     }
 }
 
-/* Repeated numbers may come one by one or packed, whatever the .proto file says. */
+/* Repeated numbers may be packed or unpacked, regardless of the .proto file. */
 static bool wire_type_fits(const ProtobufCFieldDescriptor *field, unsigned wire_type)
 {
     enum wire_type expected = wire_type_of(field);
@@ -86,7 +85,7 @@ static bool wire_type_fits(const ProtobufCFieldDescriptor *field, unsigned wire_
                                      field->label == PROTOBUF_C_LABEL_REPEATED);
 }
 
-/* A field with a length: skip it, or go down into it when it is a message that we know. */
+/* Skips a length-delimited field, or descends into it if it is a known message. */
 static int walk_bytes(struct walk *walk, const ProtobufCFieldDescriptor *field, struct sr_err *err)
 {
     uint64_t size = 0;
@@ -95,11 +94,11 @@ static int walk_bytes(struct walk *walk, const ProtobufCFieldDescriptor *field, 
     }
     const uint8_t *start = walk->at;
     if (!skip_bytes(walk, size)) {
-        return sr_err_set(err, SR_INVALID, "message: a field goes beyond its message");
+        return sr_err_set(err, SR_INVALID, "message: a field extends past the end of its message");
     }
     if (field != NULL && field->type == PROTOBUF_C_TYPE_STRING &&
-        memchr(start, 0, (size_t)size) != NULL) { /* we would see only what is before it */
-        return sr_err_set(err, SR_INVALID, "message: %s has a zero byte", field->name);
+        memchr(start, 0, (size_t)size) != NULL) { /* a C string would be silently truncated */
+        return sr_err_set(err, SR_INVALID, "message: %s contains a NUL byte", field->name);
     }
     if (field == NULL || field->type != PROTOBUF_C_TYPE_MESSAGE) {
         return SR_OK;
@@ -135,9 +134,9 @@ static int walk_field(struct walk *walk, struct sr_err *err)
                    ? SR_OK
                    : sr_err_set(err, SR_INVALID, "message: bad number");
     case WIRE_FIXED64:
-        return skip_bytes(walk, 8) ? SR_OK : sr_err_set(err, SR_INVALID, "message: cut short");
+        return skip_bytes(walk, 8) ? SR_OK : sr_err_set(err, SR_INVALID, "message: truncated");
     case WIRE_FIXED32:
-        return skip_bytes(walk, 4) ? SR_OK : sr_err_set(err, SR_INVALID, "message: cut short");
+        return skip_bytes(walk, 4) ? SR_OK : sr_err_set(err, SR_INVALID, "message: truncated");
     case WIRE_BYTES:
         return walk_bytes(walk, field, err);
     default:
@@ -222,8 +221,8 @@ static void drop_unknown_in_field(ProtobufCMessage *message, const ProtobufCFiel
     }
 }
 
-/* protobuf-c would pack unknown fields again, and so a client could put anything into the log. This
- * recurses no deeper than the walk has allowed. */
+/* Drops unknown fields, which protobuf-c would otherwise repack, letting a client put arbitrary
+ * data in the log. The earlier walk bounds the recursion. */
 static void drop_unknown(ProtobufCMessage *message)
 {
     message->n_unknown_fields = 0;
@@ -277,7 +276,7 @@ ProtobufCMessage *sr_message_unpack_known(const ProtobufCMessageDescriptor *desc
         return NULL;
     }
     if (unknown) {
-        (void)sr_err_set(err, SR_FORMAT, "message: a field that this version does not know");
+        (void)sr_err_set(err, SR_FORMAT, "message: a field is unknown to this version");
         return NULL;
     }
     return unpack_checked(descriptor, arena, data, size, err);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Unpacks protobuf messages from outside. protobuf-c recurses without a limit, and allocates as
- * much as a message asks for. So the nesting is checked before, and an arena bounds the memory.
+ * Safely unpacks untrusted protobuf messages. protobuf-c has no limit on recursion or allocation,
+ * so nesting is checked first, and an arena bounds the memory.
  */
 #ifndef SR_PROTO_MESSAGE_H
 #define SR_PROTO_MESSAGE_H
@@ -24,8 +24,8 @@ int sr_message_check(const ProtobufCMessageDescriptor *descriptor, const uint8_t
 ProtobufCMessage *sr_message_unpack(const ProtobufCMessageDescriptor *descriptor,
                                     struct sr_arena *arena, const uint8_t *data, size_t size,
                                     struct sr_err *err);
-/* The same, but SR_FORMAT when there is a field that the descriptor does not have. So a message of
- * a newer version is never half understood. */
+/* Like sr_message_unpack, but fails with SR_FORMAT on an unknown field, so that a message from a
+ * newer version is never partially understood. */
 ProtobufCMessage *sr_message_unpack_known(const ProtobufCMessageDescriptor *descriptor,
                                           struct sr_arena *arena, const uint8_t *data, size_t size,
                                           struct sr_err *err);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Takes the fields in the order of their numbers, each at most once. Whatever is left over, a new
- * field for one, makes it give up. The numbers are those of command.proto, rpc.proto and
- * users.proto.
+ * Parses the fields in ascending order, each at most once, and declines if anything is left over,
+ * such as a new field. The field numbers are those of command.proto, rpc.proto, and users.proto.
  */
 #include "proto/put_command.h"
 
@@ -10,7 +9,7 @@
 
 enum wire_type { VARINT = 0, FIXED64 = 1, BYTES = 2 };
 
-/* Pass the tag of a field, if that comes next. */
+/* Consumes the field's tag if it is next. */
 static inline bool accept_tag(struct sr_reader *reader, unsigned number, enum wire_type type)
 {
     uint8_t tag[2];

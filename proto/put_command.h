@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A shortcut for the commonest command. A put is unpacked when it is made, by the leader, and by
- * each member that applies it. protobuf-c took a tenth of its processor time for that.
+ * Provides a fast path for unpacking puts. A put is unpacked when it is created, by the leader, and
+ * by each member that applies it, which with protobuf-c takes a tenth of its CPU time.
  */
 #ifndef SR_PROTO_PUT_COMMAND_H
 #define SR_PROTO_PUT_COMMAND_H
@@ -19,9 +19,9 @@ struct sr_put_command {
     char user[SR_PUT_COMMAND_NAME_BYTES];
 };
 
-/* Unpack @packed, if it is a put in the form that protobuf-c packs. Then ret->command is what
- * sr_command_unpack gives, but its bytes point into @packed. False for all else, which says
- * nothing about whether it is a command. Any bytes are safe. Any thread. */
+/* Unpacks @packed if it is a put in protobuf-c's encoding. ret->command is then what
+ * sr_command_unpack would return, but points into @packed. Returns false for anything else, valid
+ * or not. Safe for untrusted input. Thread-safe. */
 bool sr_put_command_unpack(struct sr_bytes packed, struct sr_put_command *ret);
 
 #endif

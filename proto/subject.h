@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Patterns that name subjects. A pattern is a row of segments, each ended by a slash. A segment is
- * literal, or a star, which stands for any segment that is not empty. The beginning of a key that
- * matches is its subject, such as "person/4711/". Any thread.
+ * Matches subject patterns. A pattern is a sequence of segments, each terminated by a slash. A
+ * segment is a literal, or a star that matches any non-empty segment. The matching prefix of a key
+ * is its subject, such as "person/4711/". Thread-safe.
  */
 #ifndef SR_PROTO_SUBJECT_H
 #define SR_PROTO_SUBJECT_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks through a packed message field by field, with its descriptor. The messages that are open
- * lie on a stack of its own, so the walk can stop and go on.
+ * Walks a packed message field by field using its descriptor. Open messages are kept on an explicit
+ * stack, so the walk can pause and resume.
  */
 #include "proto/to_json.h"
 
@@ -111,8 +111,8 @@ static void put_text(struct sr_json *json, const char *name, struct sr_bytes tex
 
 /* ---- Fields ---- */
 
-/* The name that @field needs here: none inside its own array. A new field ends the array before
- * it, and a repeated one begins its own. */
+/* Returns the JSON name for @field, or NULL inside its array. Closes the previous field's array,
+ * and opens one for a repeated field. */
 static const char *begin_field(struct sr_to_json_level *level, struct sr_json *json,
                                const ProtobufCFieldDescriptor *field)
 {
@@ -180,7 +180,7 @@ static void put_field(struct sr_to_json *writer, struct sr_json *json)
         if (field != NULL && (value != 0 || is_always_written(field))) {
             put_number(json, begin_field(level, json, field), field, value);
         }
-    } else { /* of a field that we do not know: the API has no such types */
+    } else { /* an unknown field: the API has no fixed-width types */
         sr_check(field == NULL && (wire_type == WIRE_FIXED32 || wire_type == WIRE_FIXED64));
         (void)read_bytes(writer, wire_type == WIRE_FIXED32 ? 4 : 8);
     }
@@ -195,7 +195,7 @@ static void leave_message(struct sr_to_json *writer, struct sr_json *json)
     writer->depth--;
 }
 
-/* ---- All of it ---- */
+/* ---- Messages ---- */
 
 void sr_to_json_begin(struct sr_to_json *writer, const ProtobufCMessageDescriptor *descriptor,
                       struct sr_bytes message)

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packed messages into JSON, as etcd's gateway writes them: fields by their names in the .proto
- * file and without those that have their default, numbers of 64 bits as texts, bytes in base64,
- * enums by name.
+ * Converts packed messages to JSON as etcd's gateway does: .proto field names, default values
+ * omitted, 64-bit integers as strings, bytes in base64, and enums by name.
  *
- * It reads the packed bytes as they are, so there is no message in between. And it can stop
- * anywhere and go on later, so that a large answer neither holds up a loop nor exists twice.
+ * It reads the wire format directly and works incrementally, so a large response neither blocks an
+ * event loop nor is held in memory twice.
  */
 #ifndef SR_PROTO_TO_JSON_H
 #define SR_PROTO_TO_JSON_H
@@ -24,15 +23,15 @@ struct sr_to_json {
     size_t capacity;
 };
 
-/* Begin with @message, which this program has packed. */
+/* Starts converting @message, which must have been packed by this process. */
 void sr_to_json_begin(struct sr_to_json *writer, const ProtobufCMessageDescriptor *descriptor,
                       struct sr_bytes message);
-/* Append the next piece to @out: @size bytes, and what one field takes beyond that. False: that was
- * the last one. */
+/* Appends about @size bytes to @out, exceeding that by at most one field. Returns false after the
+ * last chunk. */
 bool sr_to_json_next(struct sr_to_json *writer, size_t size, struct sr_buf *out);
 void sr_to_json_close(struct sr_to_json *writer);
 
-/* All of it at once. */
+/* Converts the entire message at once. */
 void sr_to_json(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes message,
                 struct sr_buf *out);
 

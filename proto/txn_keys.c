@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Every level collects what it changes: its puts as sorted keys, its deletes as spans, sorted by
- * where they begin. It works from the innermost level up:
+ * Detects duplicate keys in a transaction. Working from the innermost level outward, each level
+ * collects its puts as sorted keys and its deletes as spans sorted by start:
  *
- *   1. Collect the level's own deletes.
- *   2. Compare each nested transaction, in order, with what is collected so far, and add it.
- *   3. Compare the level's own puts with everything.
+ *    1. Collect the level's own deletes.
+ *    2. Compare each nested transaction, in order, with what is collected so far, and add it.
+ *    3. Compare the level's own puts with everything.
  *
- * Only one of the two branches of a transaction will run, so they are not compared with each other.
+ * The two branches of a transaction are not compared with each other, because only one runs.
  *
- * etcd lets two cases through that are refused here: a nested put before the delete of a later
- * sibling, and a put beside a delete of everything from a key on (range_end "\0"). So no revision
- * ever has two versions of a key, and storage relies on that.
+ * Two cases that etcd accepts are rejected here: a nested put followed by a later sibling's delete,
+ * and a put combined with an open-ended delete (range_end "\0"). So no revision ever has two
+ * versions of a key, which storage relies on.
  *
- * A level costs its own operations times what is below it. SR_TXN_OPS_MAX bounds the operations
- * along a path, and so the sum, by 128 times the size of the request.
+ * A level costs its own operations times those nested in it. SR_TXN_OPS_MAX bounds the operations
+ * along a path, so the total is at most 128 times the size of the request.
  */
 #include "proto/txn_keys.h"
 
@@ -32,7 +32,7 @@ struct span {
     bool unbounded; /* there is no end */
 };
 
-/* What some operations change. */
+/* The keys that a set of operations changes. */
 struct touched {
     struct sr_bytes *puts; /* sorted, each once */
     size_t put_count;
@@ -175,7 +175,7 @@ static int compare_spans(const void *a, const void *b)
     return sr_bytes_compare(((const struct span *)a)->begin, ((const struct span *)b)->begin);
 }
 
-/* Collect the puts and deletes that stand directly in @ops. False when a key is put twice. */
+/* Collects the puts and deletes directly in @ops. Returns false if a key is put twice. */
 static bool collect_own(Etcdserverpb__RequestOp *const *ops, size_t count, struct touched *ret)
 {
     ret->puts = sr_calloc(count, sizeof(struct sr_bytes));
@@ -228,7 +228,7 @@ static bool collect_ops(Etcdserverpb__RequestOp *const *ops, size_t count, struc
     struct touched own = {0};
     bool ok = collect_own(ops, count, &own);
     if (ok) {
-        merge_dels(ret, &own); /* first, wherever they stand among the nested ones */
+        merge_dels(ret, &own); /* first, regardless of their position */
     }
     for (size_t i = 0; ok && i < count; i++) {
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One check for each kind of request; a transaction is checked with all that is nested in it. Other
- * functions tell whether a transaction only reads, or has a put.
+ * Validates each kind of request, including nested transactions, and classifies transactions.
  */
 #include "proto/validate.h"
 
@@ -87,7 +86,7 @@ static size_t max_of(size_t a, size_t b)
     return a > b ? a : b;
 }
 
-/* @budget ends the recursion: a transaction with another one in it uses at least 1 of it. */
+/* @budget bounds the recursion: each level of nesting consumes at least 1. */
 static enum sr_api_error validate_txn(const Etcdserverpb__TxnRequest *request, size_t budget)
 {
     size_t cost = max_of(request->n_compare, max_of(request->n_success, request->n_failure));

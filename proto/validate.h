@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks of a request that need no state. They run before anything is proposed or read, and are
- * etcd's, in its order and with its errors. Pure functions for any thread. The messages must come
- * from sr_message_unpack, which bounds their nesting.
+ * Performs the stateless validation of requests before anything is proposed or read. The checks,
+ * their order, and their errors match etcd's. All functions are pure. The messages must come from
+ * sr_message_unpack, which bounds their nesting.
  */
 #ifndef SR_PROTO_VALIDATE_H
 #define SR_PROTO_VALIDATE_H
@@ -29,8 +29,8 @@ enum sr_api_error sr_validate_size(size_t size, size_t bytes_max);
  * serializable. One with a nested transaction counts as neither, an empty one as both. */
 bool sr_txn_is_read_only(const Etcdserverpb__TxnRequest *request);
 bool sr_txn_is_serializable(const Etcdserverpb__TxnRequest *request);
-/* Whether there is a put anywhere in it, in whichever branch. When the disk is full, such a
- * transaction is refused, as in etcd. */
+/* Returns whether any branch contains a put. As in etcd, such a transaction is rejected when the
+ * disk is full. */
 bool sr_txn_has_put(const Etcdserverpb__TxnRequest *request);
 
 #endif

@@ -1,4 +1,4 @@
-# Programs that use libstrongroom as any application does: by its public header alone.
+# Programs that use libstrongroom as any application does: through its public header only.
 function(strongroom_example name)
     add_executable(${name} ${ARGN})
     target_link_libraries(${name} PRIVATE strongroom_options strongroom_shared)

@@ -1,5 +1,5 @@
 # libstrongroom. Its files, and what they need of base/ and proto/, are linked into one object in which
-# only strongroom_* is global. So also the static library clashes with no name of the user's.
+# only strongroom_* is global. That way, even the static library cannot clash with application symbols.
 add_library(strongroom_parts OBJECT
     net/address.c api/cache.c call.c call_public.c client.c api/cluster.c config.c connection.c connection_receive.c
     net/credentials.c endpoint.c fatal.c keepalive.c api/kv.c api/lease.c api/lock.c login.c net/lookup.c loop.c api/operation.c net/pool.c
@@ -26,7 +26,7 @@ set_target_properties(strongroom_shared PROPERTIES VERSION ${PROJECT_VERSION} SO
 # A thread that waits for a name server may outlive dlclose.
 target_link_options(strongroom_shared PRIVATE LINKER:-z,nodelete)
 
-# Both packages find the prefix from where they lie, so `cmake --install --prefix` works.
+# Both packages find the prefix relative to their own location, so `cmake --install --prefix` works.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 file(RELATIVE_PATH include_from_lib ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_INCLUDEDIR})

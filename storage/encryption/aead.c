@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * AES-256-GCM by OpenSSL. For small records, setting up a key costs far more than
- * encrypting. So a sealer keeps its context, and a message only sets its nonce.
- * The nonce is `domain u32 || counter u64`, 96 bits, big-endian.
+ * Implements AES-256-GCM with OpenSSL. For small records, key setup costs far more than encryption,
+ * so the context is reused and each message only sets its nonce. The nonce is `domain u32 ||
+ * counter u64`, 96 bits, big-endian.
  */
 #include "storage/encryption/aead.h"
 
@@ -63,7 +63,7 @@ static void make_nonce(uint8_t nonce[SR_GCM_NONCE_BYTES], uint32_t domain, uint6
     sr_put_u64(nonce + 4, counter);
 }
 
-/* What a sealed message is made of is what it is: NOLINTNEXTLINE(readability-function-size) */
+/* All parameters are AEAD inputs: NOLINTNEXTLINE(readability-function-size) */
 int sr_aead_encrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
                     size_t aad_size, const void *plain, size_t size, uint8_t *out,
                     struct sr_err *err)
@@ -74,7 +74,7 @@ int sr_aead_encrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, con
     return sr_gcm_encrypt(aead->gcm, nonce, (struct sr_bytes){aad, aad_size},
                           (struct sr_bytes){plain, size}, out)
                ? SR_OK
-               : sr_err_set(err, SR_CRYPTO, "AES-256-GCM refused to seal %zu bytes", size);
+               : sr_err_set(err, SR_CRYPTO, "AES-256-GCM failed to encrypt %zu bytes", size);
 }
 
 /* NOLINTNEXTLINE(readability-function-size) */

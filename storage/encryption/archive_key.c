@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The archive secret, and the wrapping of archive keys. An archive key is wrapped once for each key
- * that may open the archive. The results are stored one after the other:
+ * Implements the backup secret and the wrapping of archive keys. An archive key is wrapped once for
+ * each key that may decrypt the archive, and the entries are concatenated:
  *
- *   kind u8, key id 8, then
- *   'K' archive KEK   salt 32, box 48       key = HKDF(KEK, salt, label || digest)
- *   'R' recovery key  public key 32, box 48 key = HKDF(X25519(ephemeral, recovery key),
- *                                                      ephemeral || recovery public key,
- *                                                      label || digest)
+ *    kind u8, key id 8, then
+ *    'K' wrapping key  salt 32, box 48       key = HKDF(wrapping key, salt, label || digest)
+ *    'R' recovery key  public key 32, box 48 key = HKDF(X25519(ephemeral, recovery key),
+ *                                                       ephemeral || recovery public key,
+ *                                                       label || digest)
  *
- * digest is the SHA-256 of the archive's context. It makes a wrapped key open only its own archive.
- * box is the archive key under AES-256-GCM, with the nonce (10, 0) of storage/encryption/aead.h. It
- * also authenticates the head of the entry. Each key above seals one box only, so a fixed nonce is
- * safe.
+ * digest is the SHA-256 of the archive's context, which binds a wrapped key to its archive. box is
+ * the archive key encrypted with AES-256-GCM and the nonce (10, 0) of storage/encryption/aead.h; it
+ * also authenticates the entry's kind and key ID. Each derived key encrypts only one box, so a
+ * fixed nonce is safe.
  */
 #include "storage/encryption/archive_key.h"
 
@@ -36,7 +36,7 @@ enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
 #define WRAPPED_KEY_BYTES (SR_KEY_BYTES + SR_AEAD_TAG_BYTES)
 #define ENTRY_BYTES       (HEAD_BYTES + SALT_BYTES + WRAPPED_KEY_BYTES)
 
-/* ---- The archive secret ---- */
+/* ---- The backup secret ---- */
 
 int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
                             struct sr_backup_secret **ret, struct sr_err *err)
@@ -52,7 +52,7 @@ int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
     }
     if (status != SR_OK) {
         sr_backup_secret_free(secret);
-        return sr_err_prefix(err, "archive secret");
+        return sr_err_prefix(err, "backup secret");
     }
     memcpy(secret->wrapping_key_id, id, SR_KEY_ID_BYTES);
     *ret = secret;
@@ -197,7 +197,7 @@ static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_by
     size_t before = wrapped->size;
     int status = SR_OK;
     if (keyring->secret == NULL && keyring->recovery_count == 0) {
-        return sr_err_set(err, SR_INVALID, "there is no key to seal an archive for");
+        return sr_err_set(err, SR_INVALID, "no key is available to encrypt the archive");
     }
     sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (keyring->secret != NULL) {
@@ -217,7 +217,7 @@ static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_by
 
 /* ---- Unwrapping ---- */
 
-/* Find the key that opens @entry. *ret_found says whether it is at hand. */
+/* Derives the key that decrypts @entry. *ret_found reports whether @keyring has a matching key. */
 static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *entry,
                      struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], bool *ret_found,
                      struct sr_err *err)
@@ -234,7 +234,7 @@ static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *en
         memcmp(id, own->public_half.id, SR_KEY_ID_BYTES) == 0) {
         int status =
             recovery_key(own->x25519, salt, salt, own->public_half.x25519, context, ret_key, err);
-        return status == SR_KEY ? sr_err_set(err, SR_CORRUPT, "an ephemeral key is damaged")
+        return status == SR_KEY ? sr_err_set(err, SR_CORRUPT, "an ephemeral key is corrupt")
                                 : status;
     }
     *ret_found = false;
@@ -251,18 +251,18 @@ static int decrypt_entry(const uint8_t *entry, const uint8_t key[SR_KEY_BYTES],
     sr_aead_free(aead);
     return status == SR_CORRUPT
                ? sr_err_set(err, SR_CORRUPT,
-                            "the wrapped key is damaged, or was wrapped for another archive")
+                            "the wrapped key is corrupt, or was wrapped for another archive")
                : status;
 }
 
-/* Write the keys that an archive is sealed for: "cluster 1122334455667788, recovery key 99...". */
+/* Lists the keys that an archive is encrypted for: "wrapping key 11..., recovery key 99...". */
 static void list_entries(struct sr_bytes wrapped, char *text, size_t size)
 {
     size_t used = 0;
     text[0] = 0;
     for (size_t at = 0; at < wrapped.size && used < size; at += ENTRY_BYTES) {
         int n = snprintf(text + used, size - used, "%s%s %016llx", at == 0 ? "" : ", ",
-                         wrapped.data[at] == FOR_CLUSTER ? "archive key" : "recovery key",
+                         wrapped.data[at] == FOR_CLUSTER ? "wrapping key" : "recovery key",
                          (unsigned long long)sr_get_u64(wrapped.data + at + 1));
         used += n > 0 ? (size_t)n : 0;
     }
@@ -274,27 +274,28 @@ static int no_matching_key(const struct sr_archive_keyring *keyring, struct sr_b
     char wrapped_for[256];
     list_entries(wrapped, wrapped_for, sizeof(wrapped_for));
     if (keyring->recovery_private != NULL) {
-        return sr_err_set(err, SR_KEY, "recovery key %016llx does not open it: it is sealed for %s",
-                          (unsigned long long)sr_get_u64(keyring->recovery_private->public_half.id),
-                          wrapped_for);
+        return sr_err_set(
+            err, SR_KEY, "recovery key %016llx cannot decrypt it: it is encrypted for %s",
+            (unsigned long long)sr_get_u64(keyring->recovery_private->public_half.id), wrapped_for);
     }
     if (keyring->secret != NULL) {
-        return sr_err_set(err, SR_KEY, "archive key %016llx does not open it: it is sealed for %s",
-                          (unsigned long long)sr_get_u64(keyring->secret->wrapping_key_id),
-                          wrapped_for);
+        return sr_err_set(
+            err, SR_KEY, "wrapping key %016llx cannot decrypt it: it is encrypted for %s",
+            (unsigned long long)sr_get_u64(keyring->secret->wrapping_key_id), wrapped_for);
     }
-    return sr_err_set(err, SR_KEY, "no key is at hand: it is sealed for %s", wrapped_for);
+    return sr_err_set(err, SR_KEY, "no key is available: it is encrypted for %s", wrapped_for);
 }
 
 static int check_entries(struct sr_bytes wrapped, struct sr_err *err)
 {
     if (wrapped.size == 0 || wrapped.size % ENTRY_BYTES != 0 ||
         wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "the wrapped keys have %zu bytes", wrapped.size);
+        return sr_err_set(err, SR_CORRUPT, "invalid size of the wrapped keys: %zu bytes",
+                          wrapped.size);
     }
     for (size_t at = 0; at < wrapped.size; at += ENTRY_BYTES) {
         if (wrapped.data[at] != FOR_CLUSTER && wrapped.data[at] != FOR_RECOVERY) {
-            return sr_err_set(err, SR_CORRUPT, "a key that is wrapped in an unknown way");
+            return sr_err_set(err, SR_CORRUPT, "unknown key wrapping type");
         }
     }
     return SR_OK;
@@ -318,7 +319,7 @@ static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
     return status == SR_OK ? no_matching_key(keyring, wrapped, err) : status;
 }
 
-/* The table of functions has one argument for reading and writing, and it is not const. */
+/* The callbacks share one non-const argument, so const is cast away. */
 struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *keyring)
 {
     union {

@@ -1,21 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The keys that protect backups once they leave the cluster (decision 0018).
+ * Defines the keys that protect backups outside the cluster (decision 0018).
  *
- *   archive secret   one per cluster, replicated: an Ed25519 seed, which signs manifests and
- *                    proofs, and the archive KEK, which wraps archive keys
- *   recovery key     belongs to people and is kept off the machines. Its private half restores
- *                    without any node. Its public half is in the configuration of the nodes.
- *   archive key      one per archive, random; wrapped by the archive KEK and for each recovery
- *                    key
+ *    backup secret   one per cluster, replicated: an Ed25519 seed, which signs manifests and
+ * restore test results, and the wrapping key, which wraps archive keys recovery key    held by
+ * operators and kept off the nodes. Its private half can restore without any node. Its public half
+ * is in the nodes' configuration. archive key     one per archive, random; wrapped with the
+ * wrapping key and for each recovery key
  *
- * A recovery key starts as 32 random bytes, its root. Two keys are derived from the root: an X25519
- * key, for which archive keys are wrapped, and an Ed25519 key. The Ed25519 key signs the proof of a
- * restore test on a machine that has no other key. The byte formats are in
- * docs/formats/manifest.md.
+ * A recovery key is 32 random bytes, its root. Two keys are derived from it: an X25519 key, for
+ * which archive keys are wrapped, and an Ed25519 key, which signs restore test results on a machine
+ * that has no other key. See docs/formats/manifest.md for the formats.
  *
- * Any thread may call these functions. Objects with secrets live in secret memory. Errors never
- * contain secrets.
+ * All functions are thread-safe. Objects with secrets are in secret memory. Errors never contain
+ * secrets.
  */
 #ifndef SR_STORAGE_ENCRYPTION_ARCHIVE_KEY_H
 #define SR_STORAGE_ENCRYPTION_ARCHIVE_KEY_H
@@ -32,7 +30,7 @@
 #define SR_KEY_ID_BYTES        8
 #define SR_BACKUP_SECRET_BYTES 64
 
-/* ---- The archive secret ---- */
+/* ---- The backup secret ---- */
 
 struct sr_backup_secret {
     uint8_t signing_seed[SR_SIGNING_BYTES];
@@ -42,8 +40,8 @@ struct sr_backup_secret {
     uint8_t wrapping_key_id[SR_KEY_ID_BYTES];
 };
 
-/* Draw a new secret, or rebuild one from its packed bytes (seed, then KEK). Release it with
- * sr_backup_secret_free. SR_CRYPTO. */
+/* Generate a new secret, or unpack one (the seed, then the wrapping key). Release it with
+ * sr_backup_secret_free. Errors: SR_CRYPTO. */
 int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err);
 int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
                             struct sr_backup_secret **ret, struct sr_err *err);
@@ -52,13 +50,12 @@ void sr_backup_secret_pack(const struct sr_backup_secret *secret,
                            uint8_t out[SR_BACKUP_SECRET_BYTES]);
 void sr_backup_secret_free(struct sr_backup_secret *secret); /* wipes; NULL is fine */
 
-/* The text that people compare: "SHA256:" and 64 hexadecimal digits, the SHA-256 of an Ed25519
- * public key. */
+/* A fingerprint is "SHA256:" followed by the SHA-256 of an Ed25519 public key in hexadecimal. */
 #define SR_FINGERPRINT_CHARS (7 + 64)
 void sr_fingerprint(const uint8_t public_key[SR_SIGNING_BYTES],
                     char ret_text[SR_FINGERPRINT_CHARS + 1]);
-/* Whether @text is the fingerprint of @public_key. People type it: "SHA256:" may be missing, and
- * upper and lower case are the same. */
+/* Returns whether @text is the fingerprint of @public_key. Case is ignored, and the "SHA256:"
+ * prefix is optional. */
 bool sr_fingerprint_matches(const char *text, const uint8_t public_key[SR_SIGNING_BYTES]);
 /* Whether @text is a fingerprint at all. */
 bool sr_is_fingerprint(const char *text);
@@ -69,7 +66,7 @@ bool sr_is_fingerprint(const char *text);
 
 struct sr_recovery_public {
     uint8_t x25519[32];
-    uint8_t signing_key[SR_SIGNING_BYTES]; /* the Ed25519 public key that checks proofs */
+    uint8_t signing_key[SR_SIGNING_BYTES]; /* the Ed25519 key that verifies restore test results */
     uint8_t id[SR_KEY_ID_BYTES];           /* of the two keys together */
 };
 
@@ -84,29 +81,27 @@ struct sr_recovery_private {
 int sr_recovery_generate(struct sr_recovery_private **ret, struct sr_err *err);
 void sr_recovery_private_free(struct sr_recovery_private *key); /* wipes; NULL is fine */
 
-/* One id for the whole set @keys. The order of the keys does not matter. SR_CRYPTO. */
+/* Computes an order-independent ID of the set @keys. Errors: SR_CRYPTO. */
 int sr_recovery_keys_id(const struct sr_recovery_public *keys, size_t count,
                         uint8_t ret[SR_KEY_ID_BYTES], struct sr_err *err);
 
-/* A key as text is one line: "strongroom-recovery-public-1 BASE64" or
- * "strongroom-recovery-private-1 BASE64". The newline is not included. A checksum catches mistakes
- * when somebody copies a key from paper. */
+/* A key's text form is one line without a newline: "strongroom-recovery-public-1 BASE64" or
+ * "strongroom-recovery-private-1 BASE64". A checksum detects transcription errors. */
 #define SR_RECOVERY_TEXT_CHARS_MAX 160
 void sr_recovery_public_format(const struct sr_recovery_public *key,
                                char ret_text[SR_RECOVERY_TEXT_CHARS_MAX]);
 /* The caller wipes @ret_text. */
 void sr_recovery_private_format(const struct sr_recovery_private *key,
                                 char ret_text[SR_RECOVERY_TEXT_CHARS_MAX]);
-/* White space at both ends is ignored. SR_KEY says what is wrong, for example that @text is the
- * other half of a key. The error never shows any part of the text. */
+/* Parse a key, ignoring surrounding whitespace. SR_KEY describes the problem, such as @text being
+ * the other half of the key. The error never contains any of the text. */
 int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_public *ret,
                              struct sr_err *err);
 int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_private **ret,
                               struct sr_err *err);
 
-/* Read a key from a file that holds such a line. Lines that begin with # are comments. Only the
- * owner may have access to the file of a private key. SR_NOT_FOUND, SR_KEY, SR_IO; the text names
- * the file. */
+/* Read a key from a file with one such line; lines that start with # are comments. A private key
+ * file must be accessible only to its owner. Errors name the file: SR_NOT_FOUND, SR_KEY, SR_IO. */
 int sr_recovery_public_read(const char *path, struct sr_recovery_public *ret, struct sr_err *err);
 int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret,
                              struct sr_err *err);
@@ -118,24 +113,24 @@ enum sr_archive_kind { SR_ARCHIVE_FULL = 'F', SR_ARCHIVE_INCREMENTAL = 'C' };
 #define SR_ARCHIVE_ID_BYTES      16
 #define SR_ARCHIVE_CONTEXT_BYTES 112 /* the fixed, public part of the header */
 #define SR_ARCHIVE_HEADER_BYTES  116 /* the same and the size of the wrapped keys, which follow */
-/* The archive key, wrapped once for each key that may open the archive. */
+/* The archive key, wrapped once for each key that may decrypt the archive. */
 #define SR_ARCHIVE_WRAPPED_BYTES_MAX ((size_t)32 * 1024)
 
-/* How an archive key is wrapped and unwrapped. @context is the fixed, public part of the archive's
- * header (SR_ARCHIVE_CONTEXT_BYTES). Wrapping binds the key to @context, so a wrapped key opens
- * only its own archive. */
+/* Callbacks that wrap and unwrap an archive key. @context is the fixed, public part of the
+ * archive's header (SR_ARCHIVE_CONTEXT_BYTES). Wrapping binds the key to it, so a wrapped key is
+ * valid only for its own archive. */
 struct sr_archive_keys {
     /* Wrap @archive_key and append the result to @wrapped, at most SR_ARCHIVE_WRAPPED_BYTES_MAX.
      * For writing only. */
     int (*wrap)(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
                 struct sr_buf *wrapped, struct sr_err *err);
-    /* For reading only. @ret_archive_key is secret memory. SR_KEY: no key at hand opens it. */
+    /* For reading only. @ret_archive_key is secret memory. SR_KEY: no available key matches. */
     int (*unwrap)(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
                   uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err);
     void *arg;
 };
 
-/* The keys to wrap for when writing, or to open with when reading. All are borrowed. */
+/* The keys to wrap for when writing, or to unwrap with when reading. All are borrowed. */
 struct sr_archive_keyring {
     const struct sr_backup_secret *secret;              /* NULL: not with the cluster's keys */
     const struct sr_recovery_public *recovery;          /* for writing */
@@ -143,16 +138,15 @@ struct sr_archive_keyring {
     const struct sr_recovery_private *recovery_private; /* for reading; NULL: none */
 };
 
-/* Whether an archive is sealed for the cluster whose archive KEK has the id @wrapping_key_id. @head
- * is the archive's first SR_ARCHIVE_HEAD_BYTES bytes. They are not authenticated here. Any thread.
- */
+/* Returns whether an archive's key is wrapped with the cluster wrapping key @wrapping_key_id. @head
+ * is the archive's first SR_ARCHIVE_HEAD_BYTES bytes, which are not authenticated here. */
 #define SR_ARCHIVE_HEAD_BYTES (SR_ARCHIVE_HEADER_BYTES + 1 + SR_KEY_ID_BYTES)
 bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t wrapping_key_id[SR_KEY_ID_BYTES]);
 
-/* The functions that sr_archive_write_* and sr_archive_reader_open take. @keyring must outlive
- * them. wrap returns SR_INVALID when the ring has no key to wrap for. unwrap returns SR_KEY when no
- * key fits; the text names the keys that the archive is sealed for and those at hand. It returns
- * SR_CORRUPT when the wrapped key is damaged or belongs to another archive. */
+/* Returns the callbacks for sr_archive_write_* and sr_archive_reader_open; @keyring must outlive
+ * them. wrap returns SR_INVALID if the keyring is empty. unwrap returns SR_KEY, naming the required
+ * and available keys, if none matches, and SR_CORRUPT if the wrapped key is corrupt or belongs to
+ * another archive. */
 struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *keyring);
 
 #endif

@@ -34,7 +34,7 @@ static int public_of(int type, const uint8_t private_key[SR_CURVE_KEY_BYTES],
     bool done = key != NULL && EVP_PKEY_get_raw_public_key(key, ret_public, &size) == 1 &&
                 size == SR_CURVE_KEY_BYTES;
     EVP_PKEY_free(key);
-    return done ? SR_OK : crypto_failed(err, "making a public key");
+    return done ? SR_OK : crypto_failed(err, "public key derivation");
 }
 
 int sr_ed25519_public(const uint8_t seed[SR_CURVE_KEY_BYTES],
@@ -74,16 +74,15 @@ int sr_ed25519_verify(const uint8_t public_key[SR_CURVE_KEY_BYTES], struct sr_by
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     bool ready =
         key != NULL && context != NULL && EVP_DigestVerifyInit(context, NULL, NULL, NULL, key) == 1;
-    /* Only 1 means that the signature is right. A key that is no point of the curve fails here
-     * too. */
+    /* Only 1 means that the signature is valid. A key that is not on the curve also fails here. */
     bool valid = ready && EVP_DigestVerify(context, signature, SR_SIGNATURE_BYTES, message.data,
                                            message.size) == 1;
     EVP_MD_CTX_free(context);
     EVP_PKEY_free(key);
     if (!ready) {
-        return crypto_failed(err, "checking a signature");
+        return crypto_failed(err, "signature verification");
     }
-    return valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "the signature does not fit");
+    return valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "invalid signature");
 }
 
 /* ---- X25519 ---- */
@@ -100,7 +99,7 @@ int sr_x25519(const uint8_t private_key[SR_CURVE_KEY_BYTES],
     EVP_PKEY_CTX *context = own != NULL ? EVP_PKEY_CTX_new(own, NULL) : NULL;
     bool ready = other != NULL && context != NULL && EVP_PKEY_derive_init(context) == 1 &&
                  EVP_PKEY_derive_set_peer(context, other) == 1;
-    /* OpenSSL refuses a result of zeros, which all keys of small order give. */
+    /* OpenSSL rejects an all-zero result, which every small-order key produces. */
     bool done =
         ready && EVP_PKEY_derive(context, ret_shared, &size) == 1 && size == SR_CURVE_KEY_BYTES;
     EVP_PKEY_CTX_free(context);
@@ -109,5 +108,6 @@ int sr_x25519(const uint8_t private_key[SR_CURVE_KEY_BYTES],
     if (!ready) {
         return crypto_failed(err, "key agreement");
     }
-    return done ? SR_OK : sr_err_set(err, SR_KEY, "a public key that gives no secret");
+    return done ? SR_OK
+                : sr_err_set(err, SR_KEY, "invalid X25519 public key: it yields no shared secret");
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Ed25519 (RFC 8032), X25519 (RFC 7748) and SHA-256 from OpenSSL, as plain functions over bytes.
- * Any thread may call them. Each fails only with SR_CRYPTO unless its comment says otherwise.
+ * Any thread may call them. Each fails only with SR_CRYPTO unless noted otherwise.
  */
 #ifndef SR_STORAGE_ENCRYPTION_CURVES_H
 #define SR_STORAGE_ENCRYPTION_CURVES_H

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * AES-256-GCM and SHA-256 from OpenSSL, with contexts that are reused for many messages.
+ * Provides AES-256-GCM and SHA-256 from OpenSSL, with reusable contexts.
  *
- * An object is for one thread at a time. Making one aborts without memory. A function that returns
- * bool gives false if OpenSSL fails.
+ * Contexts are not thread-safe. Constructors abort if out of memory. Functions that return bool
+ * return false if OpenSSL fails.
  */
 #ifndef SR_STORAGE_ENCRYPTION_EVP_H
 #define SR_STORAGE_ENCRYPTION_EVP_H
@@ -17,15 +17,16 @@
 
 struct sr_gcm;
 
-/* It has no key yet. */
+/* Creates a context without a key. */
 struct sr_gcm *sr_gcm_new(void);
 void sr_gcm_free(struct sr_gcm *gcm); /* wipes its key; NULL is fine */
 /* Use @key from now on. The one before is overwritten. */
 void sr_gcm_set_key(struct sr_gcm *gcm, const uint8_t key[SR_GCM_KEY_BYTES]);
-/* Write the ciphertext of @plain to @out, and the tag behind it. @out may be plain.data. */
+/* Writes the ciphertext of @plain to @out, followed by the tag. @out may be plain.data. */
 bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
                     struct sr_bytes aad, struct sr_bytes plain, uint8_t *out);
-/* The reverse: @ciphertext ends with its tag. False: it is not authentic, and @out is wiped. */
+/* Decrypts @ciphertext, which ends with its tag. If it is not authentic, wipes @out and returns
+ * false. */
 bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
                     struct sr_bytes aad, struct sr_bytes ciphertext, uint8_t *out);
 

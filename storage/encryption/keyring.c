@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The keyring file:
+ * Reads, writes, and changes the keyring. The file consists of:
  *
- *   header, 80 bytes, in the clear: magic, format version, flags, since when this KEK wraps it
- *   (seconds; 0: as long as its first DEK is there), cluster id, member id, size of the list, salt
- *   list of data keys, sealed under HKDF(KEK, salt), which also authenticates the whole header
+ * - an unencrypted 80-byte header: magic, format version, flags, since when the master key has
+ *   wrapped it (seconds; 0: since its first data key), cluster ID, member ID, list size, and salt;
+ * - the list of data keys, encrypted with HKDF(master key, salt), which also authenticates the
+ *   header.
  *
- * Each write draws a new salt and so gets a new key. That key is used once, so its nonce may be 0.
- * The ids are in the clear so that an error can tell another member's keyring from a wrong KEK.
+ * Each write generates a new salt and thus a single-use key, so the nonce can be 0. The IDs are
+ * unencrypted so that errors can distinguish another member's keyring from a wrong master key.
+ *
+ * A change is made in a copy and takes effect only after the file is written, so nothing is ever
+ * encrypted with a key that a crash could lose.
  */
 #include "storage/encryption/keyring.h"
 
@@ -46,7 +50,8 @@ static int hkdf(const uint8_t key[SR_KEY_BYTES], const uint8_t *salt, size_t sal
                    sr_bytes_of(label), ret_key, NULL) == SR_OK;
 }
 
-/* The sealer of a keyring file, from the KEK and the file's salt. NULL when OpenSSL fails. */
+/* Derives the AEAD context of a keyring file from the master key and salt. NULL if OpenSSL
+ * fails. */
 static struct sr_aead *file_aead(const uint8_t *master_key, const uint8_t *salt)
 {
     uint8_t key[SR_KEY_BYTES];
@@ -161,7 +166,7 @@ int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], 
     struct stat stat;
 
     if (lstat(path, &stat) == 0) {
-        return sr_err_set(err, SR_EXISTS, "keyring %s exists already", path);
+        return sr_err_set(err, SR_EXISTS, "keyring %s already exists", path);
     }
     struct sr_keyring *keyring = sr_secret_alloc(sizeof(*keyring));
     keyring->cluster_id = cluster_id;
@@ -199,12 +204,12 @@ int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err)
     return status;
 }
 
-/* Check the header, which is in the clear. The size of the list goes to @ret_list. */
+/* Validates the unencrypted header, and stores the size of the list in @ret_list. */
 static int check_header(const char *path, const uint8_t *file, size_t size, uint64_t cluster_id,
                         uint64_t member_id, size_t *ret_list, struct sr_err *err)
 {
     if (size < HEADER_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "keyring %s: cut to %zu bytes", path, size);
+        return sr_err_set(err, SR_CORRUPT, "keyring %s: truncated to %zu bytes", path, size);
     }
     struct sr_reader reader = sr_reader_of(file, HEADER_BYTES);
     struct sr_bytes magic = sr_read_bytes(&reader, MAGIC_BYTES);
@@ -232,7 +237,8 @@ static int check_header(const char *path, const uint8_t *file, size_t size, uint
                           (unsigned long long)member_id, (unsigned long long)cluster_id);
     }
     if (list > LIST_BYTES || size != HEADER_BYTES + list + SR_AEAD_TAG_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "keyring %s: %zu bytes do not fit its header", path,
+        return sr_err_set(err, SR_CORRUPT,
+                          "keyring %s: its size of %zu bytes does not match its header", path,
                           size);
     }
     *ret_list = (size_t)list;
@@ -266,13 +272,13 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
                              list_size, list, err);
     if (status != SR_OK) {
         status = sr_err_set(err, SR_KEY,
-                            "keyring %s does not open: the master key is not its key, or the "
-                            "file was altered (the two cannot be told apart)",
+                            "failed to decrypt keyring %s: wrong master key, or the file was "
+                            "altered (the two are indistinguishable)",
                             path);
         goto out;
     }
     if (!unpack_list(list, list_size, keyring)) {
-        status = sr_err_set(err, SR_FORMAT, "keyring %s: unknown list of keys", path);
+        status = sr_err_set(err, SR_FORMAT, "keyring %s: invalid key list", path);
         goto out;
     }
     keyring->cluster_id = cluster_id;

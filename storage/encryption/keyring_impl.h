@@ -16,7 +16,7 @@ struct data_key {
     uint8_t key[SR_KEY_BYTES];
 };
 
-/* Lives in secret memory as a whole. */
+/* Allocated entirely in secret memory. */
 struct sr_keyring {
     uint64_t cluster_id;
     uint64_t member_id;
@@ -28,14 +28,14 @@ struct sr_keyring {
     struct data_key data_keys[SR_DATA_KEYS_MAX];
 };
 
-/* Add a new DEK and make it the active one. There is room, and nobody else uses @keyring. */
+/* Adds a data key and makes it active. @keyring must have space and must not be shared. */
 void sr_keyring_generate_key(struct sr_keyring *keyring);
 /* Replace the file @path, and set file_crc to that of the new content. SR_IO, SR_NO_SPACE. */
 int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *master_key,
                      struct sr_err *err);
 /* Get the CRC-32 of the file @path. SR_NOT_FOUND, SR_IO, SR_NO_SPACE. */
 int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err);
-/* Facts with the check value of @key. */
+/* Returns the metadata of @key, including its check value. */
 struct sr_key_metadata sr_key_metadata_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
                                           uint64_t since_ms);
 

@@ -15,8 +15,7 @@
 #include "storage/encryption/hkdf.h"
 #include "storage/encryption/keyring_impl.h"
 
-/* One for all keyrings: they change a few times a year. Nobody holds it while waiting for a disk.
- */
+/* Shared by all keyrings, which change only a few times a year. Never held during disk I/O. */
 static pthread_rwlock_t lock = PTHREAD_RWLOCK_INITIALIZER;
 
 uint32_t sr_keyring_active_id(const struct sr_keyring *keyring)
@@ -76,11 +75,10 @@ int sr_keyring_find_master_key(const struct sr_keyring *keyring,
             return SR_OK;
         }
     }
-    return sr_err_set(
-        err, SR_KEY,
-        "the source no longer gives master key %s, so this node could not start again: "
-        "put that key back, or run strongroom key rewrap",
-        keyring->master_key.check);
+    return sr_err_set(err, SR_KEY,
+                      "the master key source no longer provides key %s, so this node could not "
+                      "restart: restore that key, or run strongroom key rewrap",
+                      keyring->master_key.check);
 }
 
 void sr_keyring_generate_key(struct sr_keyring *keyring)
@@ -95,7 +93,7 @@ void sr_keyring_generate_key(struct sr_keyring *keyring)
     sr_random_bytes(data_key->key, SR_KEY_BYTES);
 }
 
-/* Replace the keys of @to by those of @from, without the @skipped oldest DEKs. */
+/* Replaces the keys of @to with those of @from, omitting the @skipped oldest data keys. */
 static void copy_keys(struct sr_keyring *to, const struct sr_keyring *from, uint32_t skipped)
 {
     to->master_key = from->master_key;
@@ -116,7 +114,7 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path,
     }
     if (change == SR_KEYRING_ROTATE && keyring->count == SR_DATA_KEYS_MAX) {
         return sr_err_set(err, SR_LIMIT,
-                          "the keyring is full: wait until its former data keys are destroyed");
+                          "the keyring is full: wait until its retired data keys are destroyed");
     }
     struct sr_keyring *next = sr_secret_alloc(sizeof(*next));
     next->cluster_id = keyring->cluster_id;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reading the operator's master key (KEK). The file may be a symbolic link, as Kubernetes mounts
- * secrets that way. The checks apply to the file behind the link.
+ * Loads the master key from a file, command, or systemd credential. A file may be a symbolic link,
+ * because Kubernetes mounts secrets that way; the checks apply to its target.
  */
 #include "storage/encryption/master_key.h"
 
@@ -22,7 +22,7 @@
 #define TEXT_BYTES    1024
 #define EXPECTED      "expected 32 bytes or 64 hexadecimal digits, or up to 4 lines of such digits"
 
-/* Only root can read this file. deploy/strongroom.service hands it over as a credential. */
+/* Only root can read this file. deploy/strongroom.service passes it as a credential. */
 #define PACKAGED_FILE       "/etc/strongroom/master.key"
 #define PACKAGED_CREDENTIAL "master.key"
 
@@ -53,7 +53,7 @@ static bool parse_digits(const uint8_t *text, uint8_t master_key[SR_KEY_BYTES])
     return true;
 }
 
-/* Whether the @size bytes of @text are keys. A zero follows them. */
+/* Parses the @size bytes of the NUL-terminated @text. Returns false if they are not valid keys. */
 static bool parse_master_keys(const char *text, size_t size, struct sr_master_keys *master_keys)
 {
     if (size == SR_KEY_BYTES) {
@@ -82,8 +82,8 @@ static int check_file(const char *path, int fd, struct sr_err *err)
     }
     if (sr_secret_file_is_exposed(&stat)) {
         return sr_err_set(err, SR_KEY,
-                          "key file %s: mode %03o lets others in; only its owner may read it", path,
-                          (unsigned)(stat.st_mode & 0777));
+                          "key file %s: mode %03o is too permissive; only its owner may read it",
+                          path, (unsigned)(stat.st_mode & 0777));
     }
     return SR_OK;
 }
@@ -117,21 +117,21 @@ static int from_credential(const char *name, char *text, struct sr_master_keys *
     const char *dir = getenv("CREDENTIALS_DIRECTORY");
     if (dir == NULL) {
         return sr_err_set(err, SR_NOT_FOUND,
-                          "systemd has given this process no credentials: run it by its unit, or "
+                          "systemd provided no credentials: run this process from its unit, or "
                           "with systemd-run (docs/operations/keys.md)");
     }
     (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
     return from_file(path, text, master_keys, err);
 }
 
-static int from_source(const struct sr_master_key_source *source, const atomic_bool *cancelled,
+static int from_source(const struct sr_master_key_source *source, const atomic_bool *canceled,
                        char *text, struct sr_master_keys *master_keys, struct sr_err *err)
 {
     if (source->command != NULL) {
         struct sr_err cause;
         size_t size = 0;
-        if (sr_shell_run(source->command, cancelled, text, TEXT_BYTES, &size, &cause) != SR_OK) {
-            return sr_err_set(err, SR_KEY, "%s: run it by hand to see why", cause.text);
+        if (sr_shell_run(source->command, canceled, text, TEXT_BYTES, &size, &cause) != SR_OK) {
+            return sr_err_set(err, SR_KEY, "%s: run it manually to see the cause", cause.text);
         }
         return parse_master_keys(text, size, master_keys)
                    ? SR_OK
@@ -146,12 +146,12 @@ static int from_source(const struct sr_master_key_source *source, const atomic_b
     return status == SR_NOT_FOUND ? from_file(source->file, text, master_keys, err) : status;
 }
 
-int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *cancelled,
+int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *canceled,
                         struct sr_master_keys **ret, struct sr_err *err)
 {
     char *text = sr_secret_alloc(TEXT_BYTES + 1);
     struct sr_master_keys *master_keys = sr_secret_alloc(sizeof(*master_keys));
-    int status = from_source(source, cancelled, text, master_keys, err);
+    int status = from_source(source, canceled, text, master_keys, err);
     sr_secret_free(text, TEXT_BYTES + 1);
     if (status != SR_OK) {
         sr_master_keys_free(master_keys);

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The operator's master key (KEK), and where it comes from. A node holds it only while it opens or
- * writes its keyring.
+ * Loads the operator's master key. A node holds it only while it opens or writes its keyring.
  *
- * A source gives 32 raw bytes, or lines of 64 hexadecimal digits. The first line is the master key.
- * The others are former ones, which may still open a keyring: so the key can change without a
- * moment in which a node could not start (decision 0063).
+ * A source provides 32 raw bytes, or lines of 64 hexadecimal digits. The first line is the current
+ * master key. The others are previous keys, which may still decrypt a keyring, so a node can start
+ * at every point of a rotation (decision 0063).
  */
 #ifndef SR_STORAGE_ENCRYPTION_MASTER_KEY_H
 #define SR_STORAGE_ENCRYPTION_MASTER_KEY_H
@@ -21,21 +20,21 @@
 
 /* Exactly one is not NULL. */
 struct sr_master_key_source {
-    const char *file;       /* a regular file that is not open to others (base/secret.h) */
+    const char *file;       /* a regular file without access for others (base/secret.h) */
     const char *command;    /* for /bin/sh; it prints the keys (base/shell.h) */
     const char *credential; /* the name of a credential of systemd */
 };
 
-/* What a source gave. It lives in secret memory. */
+/* The keys that a source provided, in secret memory. */
 struct sr_master_keys {
     size_t count; /* at least 1 */
     uint8_t keys[SR_MASTER_KEYS_MAX][SR_KEY_BYTES];
 };
 
-/* Ask @source. A command blocks for up to 30 s, or until @cancelled (may be NULL) is true.
- * SR_NOT_FOUND, SR_KEY (mode, content, a command that fails), SR_IO. The text names the setting and
- * the reason. Any thread but a loop. */
-int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *cancelled,
+/* Loads the keys from @source. A command blocks for up to 30 s, or until @canceled (may be NULL) is
+ * true, so do not call this on an event loop. Errors name the setting and the cause: SR_NOT_FOUND,
+ * SR_KEY (permissions, content, or a failed command), SR_IO. */
+int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *canceled,
                         struct sr_master_keys **ret, struct sr_err *err);
 void sr_master_keys_free(struct sr_master_keys *master_keys); /* wipes; NULL is fine */
 

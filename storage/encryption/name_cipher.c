@@ -94,7 +94,7 @@ size_t sr_encrypted_name_size(size_t size)
     return block_count(size) * SR_NAME_BLOCK_BYTES;
 }
 
-/* The plaintext with which the group of @link begins. @ret may be @link. */
+/* Computes the plaintext prefix of the group of @link. @ret may be @link. */
 static void begin_group(const uint8_t link[SR_LINK_BYTES], uint8_t ret[SR_GROUP_BYTES])
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
@@ -152,8 +152,8 @@ size_t sr_name_encrypt(const struct sr_name_cipher *cipher, const uint8_t *name,
     return sr_name_encrypt_links(cipher, (struct sr_bytes){name, size}, NULL, ret_encrypted_name);
 }
 
-/* Append the bytes in the blocks of @plain, from offset @at on, to @name. Only what encoding
- * produces is accepted, so no two encrypted names stand for the same name. */
+/* Appends the name bytes in the blocks of @plain, from offset @at, to @name. Accepts only the
+ * canonical encoding, so no two encrypted names represent the same name. */
 static bool join_blocks(struct sr_bytes plain, size_t at, bool is_link, struct sr_buf *name)
 {
     for (; at < plain.size; at += SR_NAME_BLOCK_BYTES) {
@@ -205,7 +205,7 @@ int sr_name_decrypt(const struct sr_name_cipher *cipher, struct sr_bytes links,
 
     if (encrypted_name.size == 0 || encrypted_name.size > SR_ENCRYPTED_NAME_BYTES_MAX ||
         encrypted_name.size % SR_NAME_BLOCK_BYTES != 0 || links.size % SR_LINK_BYTES != 0) {
-        return sr_err_set(err, SR_CORRUPT, "encrypted name of %zu bytes",
+        return sr_err_set(err, SR_CORRUPT, "invalid encrypted name size: %zu bytes",
                           links.size + encrypted_name.size);
     }
     if (links.size + encrypted_name.size >= name->capacity) {
@@ -220,7 +220,7 @@ int sr_name_decrypt(const struct sr_name_cipher *cipher, struct sr_bytes links,
     }
     if (!is_valid || !decrypt_part(cipher, before, encrypted_name, false, name) ||
         name->size > SR_KEY_BYTES_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "encrypted name does not decrypt to one");
+        return sr_err_set(err, SR_CORRUPT, "encrypted name does not decrypt to a valid name");
     }
     return SR_OK;
 }

@@ -1,28 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Encrypts key names so that the plaintext order can still be compared, block by block.
+ * Encrypts key names so that their plaintext order can still be compared, block by block.
  *
- *   encrypted name = AES-256-CBC(K, IV, blocks(name)), without padding
- *   block          = 15 bytes of the name, then one marker byte
- *   marker         = 16: more blocks follow; 0..15: the last block, with that many bytes of the
- *                    name, filled up with zeros. An empty name is one block.
+ *    encrypted name = AES-256-CBC(K, IV, blocks(name)), without padding
+ *    block          = 15 bytes of the name, then one marker byte
+ *    marker         = 16: more blocks follow; 0..15: the last block, with that many bytes of the
+ *                     name, padded with zeros. An empty name is one block.
  *
- * Equal names give equal ciphertext. Names that share their first 15 * n bytes share n blocks.
- * docs/security.md says what this reveals; fscrypt does the same.
+ * Equal names have equal ciphertext, and names that share their first 15 * n bytes share n blocks.
+ * docs/security.md describes what this reveals; fscrypt makes the same trade-off.
  *
- * To compare two encrypted names, find the first block that differs. Decrypt it on both sides and
- * compare the bytes. The order is that of memcmp, and a name comes after its own prefixes.
+ * To compare two encrypted names, decrypt the first differing block of each and compare the bytes.
+ * The order is that of memcmp, with a name sorting after its prefixes.
  *
- * An LMDB key has room for 31 blocks. A longer name is cut into parts that are encrypted separately
- * (decision 0086). Each part but the last is a *link*: 31 blocks, all marked 16. The last part is
- * the name's encrypted name, and identifies it.
+ * An LMDB key holds at most 31 blocks. A longer name is split into parts that are encrypted
+ * separately (decision 0086). Each part but the last is a *link*: 31 blocks, all with marker 16.
+ * The last part is the name's encrypted name, and identifies it.
  *
- *   first part     up to 465 bytes of the name
- *   further parts  16 bytes 0xff, the first 16 bytes of the SHA-256 of the encrypted link before,
- *                  and up to 435 bytes of the name
+ *    first part     up to 465 bytes of the name
+ *    further parts  16 bytes 0xff, the first 16 bytes of the SHA-256 of the previous encrypted
+ * link, and up to 435 bytes of the name
  *
  * The parts that follow one link share these first two blocks, and form its *group*. Groups sort
- * after all first parts. Names are in order if each link is replaced by its group.
+ * after all first parts. Replacing each link with its group yields the names in order.
  */
 #ifndef SR_STORAGE_ENCRYPTION_NAME_CIPHER_H
 #define SR_STORAGE_ENCRYPTION_NAME_CIPHER_H
@@ -45,13 +45,13 @@
 
 struct sr_name_cipher;
 
-/* By default the codec runs AES with the processor's instructions through our own code
- * (name_cipher_native.c), because an index search decrypts single blocks many times. After this
- * call, codecs that the process creates use OpenSSL. The ciphertext is the same. Any thread. */
+/* Makes name ciphers created from now on use OpenSSL. By default they use the CPU's AES
+ * instructions directly (name_cipher_native.c), because an index search decrypts many single
+ * blocks. The ciphertext is the same. Thread-safe. */
 void sr_name_cipher_use_only_openssl(void);
 
-/* Derive the key and IV from DEK @data_key_id of @keyring. The codec never changes, so any thread
- * may use it. */
+/* Creates a cipher whose key and IV are derived from data key @data_key_id. It is immutable, so any
+ * thread may use it. */
 int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
                        struct sr_name_cipher **ret, struct sr_err *err);
 void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine */
@@ -77,10 +77,10 @@ void sr_name_group(const struct sr_name_cipher *cipher, const uint8_t link[SR_LI
 /* Whether @part, of at least one block, belongs to any group. */
 bool sr_name_is_grouped(const struct sr_name_cipher *cipher, const uint8_t *part);
 
-/* Compare two index keys `encrypted name || suffix8`: by name, then by the 8-byte suffix, which is
- * in the clear. Any bytes have a place in this order: a key whose size is not 8 modulo 16 comes
- * after all others. LMDB gives its comparators no context, so storage/mvcc/lmdb/lmdb.c wraps this
- * function and sets the codec for each thread. */
+/* Compares two index keys `encrypted name || suffix8` by name, then by the unencrypted 8-byte
+ * suffix. The order is total: a key whose size is not 8 modulo 16 sorts after all others. LMDB
+ * passes no context to comparators, so storage/mvcc/lmdb/lmdb.c wraps this function and sets the
+ * cipher per thread. */
 int sr_name_compare(const struct sr_name_cipher *cipher, const uint8_t *a, size_t a_size,
                     const uint8_t *b, size_t b_size);
 

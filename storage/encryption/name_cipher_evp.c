@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * AES-256 through OpenSSL. Many threads share a codec, but only one at a time may use an OpenSSL
- * context. So a codec keeps a stack of idle contexts and makes a new one when the stack is empty.
- * Freeing the codec wipes them all, which would be impossible if each thread kept its own.
+ * Implements the name cipher's AES-256 with OpenSSL. Threads share a cipher, but OpenSSL contexts
+ * are not thread-safe, so each cipher keeps a pool of idle contexts. Unlike thread-local contexts,
+ * these can all be wiped when the cipher is freed.
  */
 #include "storage/encryption/name_cipher_impl.h"
 

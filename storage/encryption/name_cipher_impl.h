@@ -16,7 +16,7 @@
 
 struct sr_name_cipher_evp;
 
-/* The whole struct is in secret memory. That is page-aligned, so the round keys are aligned too. */
+/* Allocated in page-aligned secret memory, so the round keys are aligned too. */
 struct sr_name_cipher {
     uint8_t encrypt_keys[SR_AES_ROUND_KEYS][SR_NAME_BLOCK_BYTES];
     uint8_t decrypt_keys[SR_AES_ROUND_KEYS][SR_NAME_BLOCK_BYTES];

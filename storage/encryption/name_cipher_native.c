@@ -29,8 +29,8 @@ NATIVE static inline void store(uint8_t *at, __m128i block)
     _mm_storeu_si128((__m128i *)(void *)at, block);
 }
 
-/* Each word of a round key is the XOR of all words before it in the last but one round key, and
- * of the mixed word that @mixed has in all four places. */
+/* Computes a round key. Each word is the XOR of the words up to its position in the second-to-last
+ * round key and of the word that @mixed holds in all four lanes. */
 NATIVE static inline __m128i expand(__m128i key, __m128i mixed)
 {
     key = _mm_xor_si128(key, _mm_slli_si128(key, 4));
@@ -108,7 +108,7 @@ NATIVE void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, u
     }
 }
 
-/* Both blocks advance together: one computes while the other waits for its result. */
+/* Interleaves two blocks to hide the latency of the AES instructions. */
 NATIVE void sr_name_cipher_native_pair(const struct sr_name_cipher *cipher, const uint8_t *a,
                                        const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
@@ -132,25 +132,27 @@ bool sr_name_cipher_native_supported(void)
     return false;
 }
 
-void sr_name_cipher_native_init(struct sr_name_cipher *codec, const uint8_t key[SR_KEY_BYTES])
+void sr_name_cipher_native_init(struct sr_name_cipher *cipher, const uint8_t key[SR_KEY_BYTES])
 {
-    sr_check(codec == NULL && key == NULL);
+    sr_check(cipher == NULL && key == NULL);
 }
 
-void sr_name_cipher_native_encrypt(const struct sr_name_cipher *codec, uint8_t *data, size_t blocks)
+void sr_name_cipher_native_encrypt(const struct sr_name_cipher *cipher, uint8_t *data,
+                                   size_t blocks)
 {
-    sr_check(codec == NULL && data == NULL && blocks == 0);
+    sr_check(cipher == NULL && data == NULL && blocks == 0);
 }
 
-void sr_name_cipher_native_decrypt(const struct sr_name_cipher *codec, uint8_t *data, size_t blocks)
+void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, uint8_t *data,
+                                   size_t blocks)
 {
-    sr_check(codec == NULL && data == NULL && blocks == 0);
+    sr_check(cipher == NULL && data == NULL && blocks == 0);
 }
 
-void sr_name_cipher_native_pair(const struct sr_name_cipher *codec, const uint8_t *a,
+void sr_name_cipher_native_pair(const struct sr_name_cipher *cipher, const uint8_t *a,
                                 const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
-    sr_check(codec == NULL && a == NULL && b == NULL && out == NULL);
+    sr_check(cipher == NULL && a == NULL && b == NULL && out == NULL);
 }
 
 #endif

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Recovery keys: from 32 random bytes to two key pairs, to a line of text, and back.
+ * Derives a recovery key's two key pairs from 32 random bytes, and converts keys to and from text:
  *
- *   private   BASE64(root 32, checksum 4)
- *   public    BASE64(X25519 32, Ed25519 32, checksum 4)
+ *    private   BASE64(root 32, checksum 4)
+ *    public    BASE64(X25519 32, Ed25519 32, checksum 4)
  *
- * The checksum is the start of a SHA-256 over the first word of the line and the key bytes. It
- * catches a typing mistake at once, and not only when the key fails to open a backup.
+ * The checksum is a truncated SHA-256 of the line's first word and the key bytes. It detects a typo
+ * immediately, instead of when the key fails to decrypt a backup.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -39,7 +39,7 @@
 #define BASE64_MAX     ((BLOB_BYTES_MAX + 2) / 3 * 4)
 #define FILE_BYTES_MAX 4096
 
-/* ---- Making ---- */
+/* ---- Generation ---- */
 
 /* SHA-256 over @label, a 0 byte and @data. */
 static int labeled_sha256(const char *label, struct sr_bytes data, uint8_t ret[SR_SHA256_BYTES],
@@ -206,7 +206,7 @@ static int parse(const char *word, struct sr_bytes line, uint8_t *out, size_t si
     uint8_t digest[SR_SHA256_BYTES];
     size_t head = strlen(word) + 1;
     if (line.size < head || memcmp(line.data, word, head - 1) != 0 || line.data[head - 1] != ' ') {
-        return sr_err_set(err, SR_KEY, "it does not begin with \"%s\"", word);
+        return sr_err_set(err, SR_KEY, "it does not start with \"%s\"", word);
     }
     if (!decode_base64((struct sr_bytes){line.data + head, line.size - head}, blob,
                        size + CHECKSUM_BYTES)) {
@@ -216,9 +216,7 @@ static int parse(const char *word, struct sr_bytes line, uint8_t *out, size_t si
     }
     int status = labeled_sha256(word, (struct sr_bytes){blob, size}, digest, err);
     if (status == SR_OK && memcmp(digest, blob + size, CHECKSUM_BYTES) != 0) {
-        status = sr_err_set(err, SR_KEY,
-                            "its checksum is wrong: a character differs from what was "
-                            "written down");
+        status = sr_err_set(err, SR_KEY, "checksum mismatch: the key was mistyped or altered");
     }
     if (status == SR_OK) {
         memcpy(out, blob, size);
@@ -240,8 +238,8 @@ int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_p
     uint8_t both[PUBLIC_BYTES];
     if (begins_with(line, PRIVATE_WORD)) {
         return sr_err_set(err, SR_KEY,
-                          "this is a private recovery key, which belongs to people: "
-                          "nodes need the public one");
+                          "this is a private recovery key, which must be kept off the nodes: "
+                          "configure the public key");
     }
     int status = parse(PUBLIC_WORD, line, both, sizeof(both), err);
     if (status != SR_OK) {
@@ -263,8 +261,8 @@ int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_
     uint8_t root[ROOT_BYTES];
     if (begins_with(line, PUBLIC_WORD)) {
         return sr_err_set(err, SR_KEY,
-                          "this is a public recovery key: only the private one, which "
-                          "was printed once, opens archives");
+                          "this is a public recovery key: decrypting a backup requires the private "
+                          "key, which was printed once");
     }
     int status = parse(PRIVATE_WORD, line, root, sizeof(root), err);
     if (status == SR_OK) {
@@ -286,7 +284,7 @@ static int check_file(int fd, bool secret, struct sr_err *err)
         return sr_err_set(err, SR_KEY, "not a regular file");
     }
     if (secret && sr_secret_file_is_exposed(&stat)) {
-        return sr_err_set(err, SR_KEY, "mode %03o lets others in; only its owner may read it",
+        return sr_err_set(err, SR_KEY, "mode %03o is too permissive; only its owner may read it",
                           (unsigned)(stat.st_mode & 0777));
     }
     return SR_OK;
@@ -333,7 +331,7 @@ static int find_line(const char *text, size_t size, struct sr_bytes *ret, struct
         at += length + 1;
     }
     if (found.size == 0) {
-        return sr_err_set(err, SR_KEY, "there is no key in it");
+        return sr_err_set(err, SR_KEY, "the file contains no key");
     }
     *ret = found;
     return SR_OK;

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How one signing key follows another (decision 0041). A removed member still has the archive
- * secret, so the cluster draws a new one. The old key signs the new public key: so a restore that
- * knows only the old key finds the new one.
- *
- * Any thread may call these functions.
+ * Signs and verifies links of the key rotation chain (decision 0041). A removed member still has
+ * the backup secret, so the cluster generates a new one. The old key signs the new public key, so a
+ * restore that trusts only the old key can verify the new one. Thread-safe.
  */
 #ifndef SR_STORAGE_ENCRYPTION_ROTATION_CHAIN_H
 #define SR_STORAGE_ENCRYPTION_ROTATION_CHAIN_H

@@ -65,14 +65,14 @@ int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], stru
     document.public_key = (ProtobufCBinaryData){sizeof(public_key), public_key};
     size_t size = strongroom__signed_document__get_packed_size(&document);
     if (size > SR_SIGNED_BYTES_MAX) {
-        return sr_err_set(err, SR_INVALID, "a document of %zu bytes", size);
+        return sr_err_set(err, SR_INVALID, "the document is too large: %zu bytes", size);
     }
     append_frame(out, size);
     (void)strongroom__signed_document__pack(&document, sr_buf_extend(out, size));
     return SR_OK;
 }
 
-/* ---- Opening ---- */
+/* ---- Verification ---- */
 
 static int check_frame(struct sr_bytes file, struct sr_err *err)
 {
@@ -85,18 +85,18 @@ static int check_frame(struct sr_bytes file, struct sr_err *err)
         return sr_err_set(err, SR_CORRUPT, "not a signed document of Strongroom");
     }
     if (reader.failed) {
-        return sr_err_set(err, SR_CORRUPT, "truncated: %zu bytes are there, its frame alone has %d",
+        return sr_err_set(err, SR_CORRUPT, "truncated: %zu bytes, but the frame alone has %d",
                           file.size, FRAME_BYTES);
     }
     if (crc != sr_crc32(magic.data, MAGIC_BYTES + 4)) {
-        return sr_err_set(err, SR_CORRUPT, "edited: the checksum of its frame is wrong");
+        return sr_err_set(err, SR_CORRUPT, "edited: frame checksum mismatch");
     }
     if (sr_reader_left(&reader) < size) {
-        return sr_err_set(err, SR_CORRUPT, "truncated: %zu of %u bytes are there",
-                          sr_reader_left(&reader), (unsigned)size);
+        return sr_err_set(err, SR_CORRUPT, "truncated: %zu of %u bytes", sr_reader_left(&reader),
+                          (unsigned)size);
     }
     if (sr_reader_left(&reader) > size) {
-        return sr_err_set(err, SR_CORRUPT, "edited: %zu bytes stand behind its end",
+        return sr_err_set(err, SR_CORRUPT, "edited: %zu trailing bytes",
                           sr_reader_left(&reader) - size);
     }
     return SR_OK;
@@ -122,7 +122,8 @@ static int check_document(const char *label, const Strongroom__SignedDocument *d
     struct sr_buf message = {0};
     if (document->signature.len != SR_SIGNATURE_BYTES ||
         document->public_key.len != SR_CURVE_KEY_BYTES || !is_canonical(document, packed)) {
-        return sr_err_set(err, SR_CORRUPT, "edited: what stands in its frame is not as it is made");
+        return sr_err_set(err, SR_CORRUPT,
+                          "edited: the document is malformed or not canonically encoded");
     }
     make_message(label, (struct sr_bytes){document->payload.data, document->payload.len}, &message);
     int status =
@@ -130,7 +131,7 @@ static int check_document(const char *label, const Strongroom__SignedDocument *d
                           document->signature.data, err);
     sr_buf_close(&message);
     return status == SR_CORRUPT
-               ? sr_err_set(err, SR_CORRUPT, "edited: its signature does not fit its content")
+               ? sr_err_set(err, SR_CORRUPT, "edited: the signature does not match the content")
                : status;
 }
 
@@ -139,7 +140,7 @@ int sr_signed_open(const char *label, struct sr_bytes file, uint8_t **ret_payloa
 {
     struct sr_arena arena;
     if (file.size > SR_SIGNED_BYTES_MAX + FRAME_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "edited: it has %zu bytes, more than any document",
+        return sr_err_set(err, SR_CORRUPT, "edited: %zu bytes exceed the maximum document size",
                           file.size);
     }
     int status = check_frame(file, err);
@@ -153,7 +154,7 @@ int sr_signed_open(const char *label, struct sr_bytes file, uint8_t **ret_payloa
             &strongroom__signed_document__descriptor, &arena, packed.data, packed.size, NULL);
     status = document != NULL
                  ? check_document(label, document, packed, err)
-                 : sr_err_set(err, SR_CORRUPT, "edited: what stands in its frame is no document");
+                 : sr_err_set(err, SR_CORRUPT, "edited: the frame does not contain a document");
     if (status == SR_OK) {
         *ret_payload = sr_memdup(document->payload.data, document->payload.len);
         *ret_size = document->payload.len;

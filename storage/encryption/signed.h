@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A signed document: a protobuf message with a signature over its exact bytes. Manifests and proofs
- * are signed documents (storage/backup/manifest.h). A frame around it tells its length:
+ * Defines signed documents, such as manifests and restore test results (storage/backup/manifest.h):
+ * a protobuf message with a signature over its exact bytes, in a length-prefixed frame.
  *
- *   magic "SRSIGNED" 8, size of what follows u32, CRC-32 of the twelve bytes before u32
- *   SignedDocument (proto/archive.proto), in its one canonical packing
+ *    magic "SRSIGNED" 8, size of what follows u32, CRC-32 of the twelve bytes before u32
+ *    SignedDocument (proto/archive.proto), in its canonical encoding
  *
- * The signature is Ed25519 over a label, a 0 byte and the payload. The label names the kind of
- * document, so that one kind cannot pass for another.
+ * The signature is Ed25519 over a label, a 0 byte, and the payload. The label names the kind of
+ * document, so that one kind cannot be substituted for another.
  */
 #ifndef SR_STORAGE_ENCRYPTION_SIGNED_H
 #define SR_STORAGE_ENCRYPTION_SIGNED_H
@@ -22,9 +22,9 @@
 int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], struct sr_bytes payload,
                    struct sr_buf *out, struct sr_err *err);
 
-/* Check the frame and the signature of the complete file @file. @ret_payload points to new memory;
- * release it with sr_free. @ret_key is the key that signed: the caller decides whether to trust it.
- * SR_CORRUPT: "truncated: ...", "edited: ..." or "not a signed document"; SR_CRYPTO. */
+/* Verifies the frame and signature of @file. Free @ret_payload with sr_free. @ret_key is the
+ * signing key; the caller decides whether to trust it. Errors: SR_CORRUPT ("truncated: ...",
+ * "edited: ...", or "not a signed document"), SR_CRYPTO. */
 int sr_signed_open(const char *label, struct sr_bytes file, uint8_t **ret_payload, size_t *ret_size,
                    uint8_t ret_key[SR_SIGNING_BYTES], struct sr_err *err);
 

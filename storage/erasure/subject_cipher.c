@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * All nodes seal under the same keys, so nonces cannot count from 0. Each cipher counts from a
- * random start of 96 bits. OpenSSL fails here only if it is used wrongly.
+ * Encrypts and decrypts subjects' values. All nodes use the same keys, so nonces cannot be
+ * counters; each is 96 random bits. OpenSSL fails here only if it is misused.
  */
 #include "storage/erasure/subject_cipher.h"
 
@@ -13,7 +13,7 @@
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_impl.h"
 
-/* Behind the ciphertext. */
+/* Offsets after the ciphertext. */
 enum { NONCE_AT = SR_AEAD_TAG_BYTES, EPOCH_AT = NONCE_AT + 12, SIZE_AT = EPOCH_AT + 4 };
 _Static_assert(SIZE_AT + 2 == SR_SUBJECT_OVERHEAD_BYTES, "layout");
 
@@ -168,5 +168,6 @@ int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
     if (state == SR_SUBJECT_ERASED) {
         return SR_NOT_FOUND;
     }
-    return decrypted ? SR_OK : sr_err_set(err, SR_KEY, "no key of its subject opens a value");
+    return decrypted ? SR_OK
+                     : sr_err_set(err, SR_KEY, "failed to decrypt a value with its subject's key");
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Seals and opens values under the keys of their subjects, with AES-256-GCM:
+ * Encrypts and decrypts values with their subjects' keys, using AES-256-GCM:
  *
- *   ciphertext, tag 16, nonce 12, epoch of the key u32, size of the subject u16
+ *    ciphertext, tag 16, nonce 12, epoch of the key u32, size of the subject u16
  *
- * The name of the record is authenticated with it. These bytes do not tell that a value is sealed:
- * the header of its version does. One thread at a time may use a cipher.
+ * The record's key name is authenticated too. Only the version's header, not these bytes, marks a
+ * value as encrypted. A cipher is not thread-safe.
  */
 #ifndef SR_STORAGE_ERASURE_SUBJECT_CIPHER_H
 #define SR_STORAGE_ERASURE_SUBJECT_CIPHER_H
@@ -25,22 +25,22 @@ void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch);
 
 /* The subject @prefix, with epoch 0. */
 struct sr_subject sr_subject_named(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
-/* The size of the subject that @ciphertext names. 0: it is too short to be sealed. */
+/* Returns the subject size stored in @ciphertext, or 0 if it is too short to be valid. */
 size_t sr_subject_size_in(struct sr_bytes ciphertext);
-/* The key that @ciphertext, a value of the record @name, asks for. Zeros if it is malformed. */
+/* Identifies the subject key for @ciphertext, a value of the record @name. Zero if malformed. */
 struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_bytes name,
                                 struct sr_bytes ciphertext);
 
-/* A value of the subject @prefix will be sealed soon: have the processor fetch its key. That takes
- * two dependent reads of memory. Each call begins the first for its subject, and the second for the
- * one before. */
+/* Prefetches the key of the subject @prefix into the CPU cache before encryption. That takes two
+ * dependent memory reads, so each call starts the first for its own subject and the second for the
+ * previous call's. */
 void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
-/* Seal @value of the record @name, whose first @subject_size bytes are its subject. @out takes
- * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key has a row already. */
+/* Encrypts @value of the record @name, whose first @subject_size bytes are its subject. @out needs
+ * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key already has a row. */
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                         struct sr_bytes value, uint8_t *out);
-/* Open @ciphertext to @out, which may be the same place. SR_NOT_FOUND, without @err: the subject
- * was erased. SR_KEY: the key is missing, or does not open it. */
+/* Decrypts @ciphertext to @out, which may alias it. SR_NOT_FOUND, without @err: the subject was
+ * erased. SR_KEY: the key is missing or wrong. */
 int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
                        struct sr_bytes ciphertext, uint8_t *out, struct sr_err *err);
 

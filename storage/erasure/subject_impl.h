@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the table of subjects shares with its ciphers.
+ * Declares the internals shared by the subject table and its ciphers.
  */
 #ifndef SR_STORAGE_ERASURE_SUBJECT_IMPL_H
 #define SR_STORAGE_ERASURE_SUBJECT_IMPL_H
@@ -17,7 +17,7 @@
 struct sr_subject_row {
     struct sr_subject subject;
     uint8_t key[SR_KEY_BYTES];
-    uint32_t erased;      /* the first epoch without it; 0: it is not */
+    uint32_t erased;      /* the first epoch without it; 0: not erased */
     bool has_predecessor; /* an erased row of the same subject */
 };
 
@@ -32,7 +32,7 @@ struct sr_subject_index {
 };
 
 struct sr_subjects {
-    /* The changing thread's own: the next index, and how many rows it has so far. */
+    /* Writer thread only: the next index, and how many rows it has so far. */
     struct sr_subject_index larger;
     uint32_t larger_rows;
 
@@ -42,7 +42,7 @@ struct sr_subjects {
     uint32_t live_count;
     struct sr_subject_row *blocks[BLOCKS_MAX];
     struct sr_subject_index index;
-    uint64_t multiplier;                 /* random, so that nobody can choose ids that collide */
+    uint64_t multiplier;                 /* random, so that clients cannot choose colliding IDs */
     uint8_t (*epoch_keys)[SR_KEY_BYTES]; /* from oldest_epoch to point.epoch */
     size_t epoch_capacity;
     uint32_t oldest_epoch;
@@ -70,12 +70,12 @@ static inline struct sr_subject_row *sr_subjects_row(const struct sr_subjects *t
 struct sr_subject_index sr_subject_index_new(unsigned bits);
 void sr_subject_index_free(struct sr_subject_index index); /* zeros are fine */
 size_t sr_subject_index_bytes(struct sr_subject_index index);
-/* With the lock, or on the changing thread: 1 + the number of the newest row of @id; 0: none. */
+/* With the lock, or on the writer thread: 1 + the number of the newest row of @id; 0: none. */
 uint32_t sr_subject_index_find(const struct sr_subjects *table, const uint8_t *id);
-/* With the lock: have the processor fetch the slot of @id, and the row of @earlier_id. */
+/* With the lock: prefetches the slot of @id and the row of @earlier_id. */
 void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
                                const uint8_t *earlier_id);
-/* The changing thread, without the lock, before each new row. */
+/* Called by the writer thread, without the lock, before each new row. */
 void sr_subject_index_reserve(struct sr_subjects *table);
 /* Make the row @number the newest of its subject. For table->index, with the lock for writing. */
 void sr_subject_index_set(const struct sr_subjects *table, struct sr_subject_index index,
@@ -88,7 +88,7 @@ enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,
  */
 bool sr_subjects_find_erased(const struct sr_subjects *table, const struct sr_subject *subject,
                              uint32_t as_of, uint8_t *ret_key);
-/* With the lock: the epoch of the key that seals new values of the subject @id. */
+/* With the lock: returns the epoch of the key that encrypts new values of the subject @id. */
 uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id);
 /* With the lock for writing: overwrite the key that @cipher has used last. */
 void sr_subject_cipher_wipe_key(struct sr_subject_cipher *cipher);

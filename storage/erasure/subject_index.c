@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The hash table that finds a subject's newest row, by linear probing. Once it is half full, a
- * larger one is built beside it, by and by: millions of rows at once would stop all writes for a
- * second.
+ * Maps subject IDs to their newest rows with a linear-probing hash table. Once it is half full, a
+ * larger table is built incrementally, because rehashing millions of rows at once would block all
+ * writes for a second.
  */
 #include <string.h>
 #include <sys/mman.h>
 
 #include "storage/erasure/subject_impl.h"
 
-/* The bits of a slot that name a row. The others tell most ids apart, without their rows. */
+/* The bits of a slot that hold the row. The rest are a tag that avoids most row lookups. */
 #define ROW_MASK (2 * SR_SUBJECTS_MAX - 1)
-/* With each new row, so many go into the larger index. It takes over when the other is 4/7 full. */
+/* Rows rehashed per insertion. The larger index takes over when the old one is 4/7 full. */
 #define REHASH_STEP_ROWS 8
 
 _Static_assert((ROW_MASK & (ROW_MASK + 1)) == 0, "a mask");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Rows lie in blocks that never move, so that no copy of a key is left behind. subject_index.c
- * finds them.
+ * Stores subject keys in rows. Rows are in blocks that never move, so no stray copy of a key is
+ * left in memory. subject_index.c looks them up.
  */
 #include "storage/erasure/subject_table.h"
 
@@ -147,7 +147,7 @@ bool sr_subjects_add(struct sr_subjects *table, const struct sr_subject *subject
     return ok;
 }
 
-/* With the lock: make @epoch the current one, and return the place for its key. */
+/* With the lock: makes @epoch current, and returns the buffer for its key. */
 static uint8_t *enter_epoch(struct sr_subjects *table, uint32_t epoch)
 {
     size_t capacity = table->epoch_capacity;
@@ -231,7 +231,7 @@ void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch)
     pthread_rwlock_unlock(&table->lock);
 }
 
-/* ---- Pieces ---- */
+/* ---- Chunks ---- */
 
 static void pack_row(const struct sr_subject_row *row, uint32_t epoch, struct sr_buf *out)
 {
@@ -263,7 +263,8 @@ int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, 
     }
     pthread_rwlock_unlock(&table->lock);
     return has_keys ? SR_OK
-                    : sr_err_set(err, SR_REJECTED, "a subject was erased meanwhile: begin anew");
+                    : sr_err_set(err, SR_REJECTED,
+                                 "a subject was erased during the transfer: start again");
 }
 
 static bool unpack_row(struct sr_subjects *table, struct sr_reader *reader)
@@ -297,10 +298,10 @@ int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_byte
     while (ok && sr_reader_left(&reader) > 0) {
         ok = unpack_row(table, &reader);
     }
-    return ok ? SR_OK : sr_err_set(err, SR_CORRUPT, "impossible keys of subjects");
+    return ok ? SR_OK : sr_err_set(err, SR_CORRUPT, "invalid subject key data");
 }
 
-/* ---- How far it is ---- */
+/* ---- Status ---- */
 
 void sr_subjects_export_begin(struct sr_subjects *table)
 {

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The keys of all subjects, in secret memory (decision 0062).
+ * Holds the keys of all subjects in secret memory (decision 0062).
  *
- *   epoch key 1 ──erasure──► epoch key 2 ──erasure──► epoch key 3     one way
- *        └► key of a subject that is first written in epoch 1: from then on only its row has it
+ *    epoch key 1 ──erasure──► epoch key 2 ──erasure──► epoch key 3     one way
+ *         └► key of a subject that is first written in epoch 1: from then on only its row has it
  *
- * Rows are only appended. An erasure marks a row, so that a key that was destroyed can be told from
- * one that is missing. The key itself stays until sr_subjects_destroy, and until then the table can
- * be packed as it was at an earlier point.
+ * Rows are append-only. An erasure marks a row, which distinguishes a destroyed key from a missing
+ * one. The key itself stays until sr_subjects_destroy; until then, the table can be packed as of an
+ * earlier point.
  *
- * One thread changes the table. Any thread reads, packs and destroys.
+ * One writer thread changes the table. Any thread may read, pack, and destroy.
  */
 #ifndef SR_STORAGE_ERASURE_SUBJECT_TABLE_H
 #define SR_STORAGE_ERASURE_SUBJECT_TABLE_H
@@ -19,7 +19,7 @@
 #include "storage/encryption/keyring.h"
 
 #define SR_SUBJECT_ID_BYTES 16
-/* A packed row: id, key (zeros if erased), its epoch u32, the epoch that its erasure began u32. */
+/* A packed row: ID, key (zeros if erased), its epoch u32, the first epoch without it u32. */
 #define SR_SUBJECT_ROW_BYTES  (SR_SUBJECT_ID_BYTES + SR_KEY_BYTES + 8)
 #define SR_SUBJECT_CHUNK_ROWS 16384u
 
@@ -31,15 +31,15 @@ struct sr_subjects_point {
     uint32_t rows;
 };
 
-/* Names one key. A subject that is written again after its erasure has one of a later epoch. */
+/* Identifies one key. A subject that is written again after its erasure gets a later epoch. */
 struct sr_subject {
-    uint8_t id[SR_SUBJECT_ID_BYTES]; /* the beginning of the SHA-256 of its prefix */
+    uint8_t id[SR_SUBJECT_ID_BYTES]; /* the truncated SHA-256 of its prefix */
     uint32_t epoch;
 };
 
 enum sr_subject_state {
     SR_SUBJECT_KNOWN, /* a row has the key */
-    SR_SUBJECT_NEW,   /* the key follows from the epoch key, and has no row yet */
+    SR_SUBJECT_NEW,   /* the key is derived from the epoch key, and has no row yet */
     SR_SUBJECT_ERASED,
     SR_SUBJECT_MISSING /* this table has never had that key */
 };
@@ -47,11 +47,11 @@ enum sr_subject_state {
 struct sr_subjects *sr_subjects_new(void);
 void sr_subjects_free(struct sr_subjects *table); /* after its ciphers; wipes; NULL is fine */
 
-/* ---- The thread that changes it ---- */
+/* ---- Writer thread ---- */
 
-/* Where the table stands now. */
+/* Returns the table's current point. */
 struct sr_subjects_point sr_subjects_point(const struct sr_subjects *table);
-/* Begin the next epoch, or the first. Its key follows from the last one and @random. */
+/* Starts the next or first epoch. Its key is derived from the previous one and @random. */
 void sr_subjects_advance(struct sr_subjects *table, const uint8_t random[SR_KEY_BYTES]);
 /* Give @subject a row if it is SR_SUBJECT_NEW. False: the table is full. */
 bool sr_subjects_add(struct sr_subjects *table, const struct sr_subject *subject);
@@ -64,21 +64,21 @@ int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_byte
 
 /* ---- Any thread ---- */
 
-/* What has become of the key of @subject. With epoch 0: whether the subject was ever erased. If
- * there is a key, it goes to @ret_key, which may be NULL, and which the caller wipes. */
+/* Returns the state of the key of @subject or, with epoch 0, whether the subject was ever erased.
+ * If there is a key, copies it to @ret_key (may be NULL), which the caller wipes. */
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
                                        uint8_t *ret_key);
-/* Append a piece of the table at @point to @out, which the caller wipes: the epoch key if @first is
- * 0, and up to SR_SUBJECT_CHUNK_ROWS rows from @first on. SR_REJECTED: keys of that point have been
- * destroyed. */
+/* Appends a chunk of the table as of @point to @out, which the caller wipes: the epoch key if
+ * @first is 0, and up to SR_SUBJECT_CHUNK_ROWS rows from @first. SR_REJECTED: keys of that point
+ * have been destroyed. */
 int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, uint32_t first,
                      struct sr_buf *out, struct sr_err *err);
 /* Wipe all keys that only epochs before @epoch had. */
 void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch);
-/* Around the time in which a packed copy is on its way to a target. */
+/* Bracket the upload of a packed copy to a target. */
 void sr_subjects_export_begin(struct sr_subjects *table);
 void sr_subjects_export_end(struct sr_subjects *table);
-/* Whether the keys before @epoch are destroyed, and no copy is on its way. */
+/* Returns whether the keys before @epoch are destroyed and no upload is in progress. */
 bool sr_subjects_are_destroyed(struct sr_subjects *table, uint32_t epoch);
 /* How many subjects have a key, and how much memory the table takes. */
 void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint64_t *ret_bytes);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks the trees of a bbolt file. Each level has a buffer for the page that is being looked at.
+ * Walks the trees of a bbolt file, with one page buffer per level.
  */
 #include "storage/etcd/bolt_reader.h"
 
@@ -16,7 +16,7 @@
 
 /* bbolt splits pages in halves at worst, so that 32 levels hold any file. */
 #define LEVELS_MAX 32
-/* A page with all that belongs to it: a few of etcd's largest values. */
+/* A page with its overflow pages: enough for a few of etcd's largest values. */
 #define NODE_BYTES_MAX ((uint64_t)256 * 1024 * 1024)
 
 struct sr_bolt_reader {
@@ -25,7 +25,7 @@ struct sr_bolt_reader {
     uint64_t page_bytes;
     uint64_t pages;
     uint64_t root_page;
-    uint64_t visited; /* pages in this walk: more than there are is a circle */
+    uint64_t visited; /* pages in this walk; more than the total means a cycle */
     struct sr_buf nodes[LEVELS_MAX];
 };
 
@@ -54,7 +54,7 @@ static int read_at(const struct sr_bolt_reader *reader, uint64_t offset, uint8_t
                    struct sr_err *err)
 {
     if (offset > reader->size || size > reader->size - offset) {
-        return sr_err_set(err, SR_CORRUPT, "the database is cut: it has %" PRIu64 " bytes",
+        return sr_err_set(err, SR_CORRUPT, "the database is truncated to %" PRIu64 " bytes",
                           reader->size);
     }
     while (size > 0) {
@@ -72,9 +72,9 @@ static int read_at(const struct sr_bolt_reader *reader, uint64_t offset, uint8_t
     return SR_OK;
 }
 
-/* ---- The first pages ---- */
+/* ---- Meta pages ---- */
 
-/* Take the meta page at @offset, if it is good and newer than *txn. */
+/* Uses the meta page at @offset if it is valid and newer than *txn. */
 static void read_meta(struct sr_bolt_reader *reader, uint64_t offset, uint64_t *txn, bool *found)
 {
     uint8_t page[BOLT_HEADER_BYTES + BOLT_META_BYTES];
@@ -98,16 +98,16 @@ static int find_meta(struct sr_bolt_reader *reader, struct sr_err *err)
     uint64_t txn = 0;
     bool found = false;
     read_meta(reader, 0, &txn, &found);
-    /* The second one is on the second page, and only the first one tells how large pages are. */
+    /* The second one's offset is the page size, which is unknown if the first is corrupt. */
     for (uint64_t size = 512; size <= BOLT_PAGE_BYTES_MAX; size *= 2) {
         read_meta(reader, size, &txn, &found);
     }
     if (!found) {
-        return sr_err_set(err, SR_FORMAT, "it is no database of etcd");
+        return sr_err_set(err, SR_FORMAT, "not an etcd database");
     }
     uint64_t bytes = reader->page_bytes;
     if (bytes < 512 || bytes > BOLT_PAGE_BYTES_MAX || (bytes & (bytes - 1)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "pages of %" PRIu64 " bytes", bytes);
+        return sr_err_set(err, SR_CORRUPT, "invalid page size of %" PRIu64 " bytes", bytes);
     }
     if (reader->pages > reader->size / bytes) {
         return sr_err_set(err, SR_CORRUPT,
@@ -149,13 +149,13 @@ static int bad_page(uint64_t id, const char *what, struct sr_err *err)
     return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 ": %s", id, what);
 }
 
-/* Read page @id, with those that belong to it, into the buffer of @level. */
+/* Reads page @id and its overflow pages into the buffer of @level. */
 static int read_node(struct sr_bolt_reader *reader, uint64_t id, size_t level, struct sr_err *err)
 {
     struct sr_buf *node = &reader->nodes[level];
     uint8_t header[BOLT_HEADER_BYTES];
     if (id < 2 || id >= reader->pages || reader->visited++ > reader->pages) {
-        return bad_page(id, "it cannot be in a tree", err);
+        return bad_page(id, "out of range, or part of a cycle", err);
     }
     int status = read_at(reader, id * reader->page_bytes, header, sizeof(header), err);
     if (status != SR_OK) {
@@ -163,7 +163,7 @@ static int read_node(struct sr_bolt_reader *reader, uint64_t id, size_t level, s
     }
     uint64_t bytes = ((uint64_t)get_le32(header + 12) + 1) * reader->page_bytes;
     if (get_le64(header) != id || bytes > NODE_BYTES_MAX) {
-        return bad_page(id, "it says that it is another", err);
+        return bad_page(id, "invalid page header", err);
     }
     sr_buf_clear(node);
     return read_at(reader, id * reader->page_bytes, sr_buf_extend(node, bytes), bytes, err);
@@ -182,7 +182,7 @@ static int walk_bucket(struct walk *walk, struct sr_bytes value, uint64_t id, si
     struct walk inside = *walk;
     inside.bucket = NULL;
     if (value.size < BOLT_BUCKET_BYTES) {
-        return bad_page(id, "a bucket is cut", err);
+        return bad_page(id, "truncated bucket", err);
     }
     uint64_t root = get_le64(value.data);
     if (root != 0) {
@@ -201,7 +201,7 @@ static int visit_leaf(struct walk *walk, uint32_t flags, struct sr_bytes key, st
                    ? walk_bucket(walk, value, id, level, err)
                    : SR_OK;
     }
-    return is_bucket ? bad_page(id, "a bucket in a bucket", err)
+    return is_bucket ? bad_page(id, "unexpected nested bucket", err)
                      : walk->each(walk->arg, key, value, err);
 }
 
@@ -214,7 +214,7 @@ static int visit_element(struct walk *walk, const uint8_t *element, const uint8_
     uint32_t value_size = is_leaf ? get_le32(element + 12) : 0;
     uint64_t left = (uint64_t)(end - element);
     if (key_size == 0 || (uint64_t)position + key_size + value_size > left) {
-        return bad_page(id, "an element lies outside of it", err);
+        return bad_page(id, "an element is out of bounds", err);
     }
     struct sr_bytes key = {element + position, key_size};
     struct sr_bytes value = {element + position + key_size, value_size};
@@ -226,14 +226,14 @@ static int walk_page(struct walk *walk, struct sr_bytes page, uint64_t id, size_
                      struct sr_err *err)
 {
     if (page.size < BOLT_HEADER_BYTES) {
-        return bad_page(id, "it is cut", err);
+        return bad_page(id, "truncated", err);
     }
     uint32_t word = get_le32(page.data + 8);
     uint32_t flags = word & 0xffff;
     size_t count = word >> 16;
     if ((flags != BOLT_PAGE_LEAF && flags != BOLT_PAGE_BRANCH) ||
         count * BOLT_ELEMENT_BYTES > page.size - BOLT_HEADER_BYTES) {
-        return bad_page(id, "it is no page of a tree", err);
+        return bad_page(id, "not a branch or leaf page", err);
     }
     int status = SR_OK;
     for (size_t i = 0; status == SR_OK && i < count; i++) {

@@ -15,7 +15,7 @@
 /* More than a hundred keys fit into a branch, so that no file needs more levels. */
 #define LEVELS_MAX  12
 #define BUCKETS_MAX 16
-#define FIRST_PAGE  3 /* behind the meta pages and the freelist */
+#define FIRST_PAGE  3 /* after the meta pages and the freelist */
 
 struct element {
     uint32_t flags;
@@ -34,7 +34,7 @@ struct sr_bolt_writer {
     struct sr_bolt_sink sink;
     bool writes;
     struct sr_bolt_shape shape;
-    struct sr_err failure; /* of the sink; it is returned again and again */
+    struct sr_err failure; /* the sink's first error, returned by all later calls */
     uint64_t next_page;
     struct node levels[LEVELS_MAX]; /* the leaf first */
     size_t height;                  /* the highest level that is used */
@@ -69,7 +69,7 @@ static void begin_page(struct sr_buf *page, uint64_t id, enum bolt_page_flags fl
     append_le32(page, overflow);
 }
 
-/* Fill the page up, and send it. */
+/* Pads the page and sends it. */
 static int send_page(struct sr_bolt_writer *writer)
 {
     struct sr_buf *page = &writer->page;
@@ -136,7 +136,7 @@ static uint64_t write_node(struct sr_bolt_writer *writer, size_t level)
 static void add_element(struct sr_bolt_writer *writer, size_t level, const struct element *element,
                         struct sr_bytes key, struct sr_bytes value);
 
-/* The node at @level is complete: write it, and note it in the level above. */
+/* Writes the complete node at @level and adds it to its parent. */
 static void end_node(struct sr_bolt_writer *writer, size_t level)
 {
     struct node *node = &writer->levels[level];
@@ -155,7 +155,7 @@ static void add_element(struct sr_bolt_writer *writer, size_t level, const struc
     struct node *node = &writer->levels[level];
     size_t count = count_elements(node);
     size_t more = BOLT_ELEMENT_BYTES + key.size + value.size;
-    /* A branch has two keys at least, or the levels would never end. */
+    /* A branch needs at least two keys, or the tree would grow without bound. */
     if (count > (level > 0) && node_bytes(node) + more > BOLT_PAGE_BYTES) {
         end_node(writer, level);
     }
@@ -181,7 +181,7 @@ static uint64_t end_tree(struct sr_bolt_writer *writer)
     return root;
 }
 
-/* ---- The first pages ---- */
+/* ---- Meta pages ---- */
 
 static void send_meta(struct sr_bolt_writer *writer, uint64_t txn)
 {
@@ -265,7 +265,7 @@ int sr_bolt_writer_finish(struct sr_bolt_writer *writer, struct sr_bolt_shape *r
     int status = failure_of(writer, err);
     if (status == SR_OK && writer->writes &&
         (shape.root_page != writer->shape.root_page || shape.pages != writer->shape.pages)) {
-        return sr_err_set(err, SR_CORRUPT, "the second time, the buckets were others");
+        return sr_err_set(err, SR_CORRUPT, "the buckets changed between the two passes");
     }
     *ret = shape;
     return status;

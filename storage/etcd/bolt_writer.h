@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes a bbolt file from front to back, without ever going back. The first pages name the root,
- * which comes last. So everything is written twice, from the same buckets in the same order: the
- * first time only to learn the file's shape.
+ * Writes a bbolt file sequentially. The meta pages at the start point to the root, which comes
+ * last, so the same buckets are written twice in the same order. The first pass only computes the
+ * file's shape.
  *
- *   new ──► (add ──► … ──► end_bucket)* ──► finish ──► shape
- *   new with that shape and a sink ──► the same again ──► finish
+ *    new ──► (add ──► … ──► end_bucket)* ──► finish ──► shape
+ *    new with that shape and a sink ──► the same again ──► finish
  *
  * Memory is bounded by a few pages and the largest value.
  */
@@ -17,14 +17,15 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* What the first pages of a file say of the rest. */
+/* The layout that a file's meta pages describe. */
 struct sr_bolt_shape {
     uint64_t root_page;
     uint64_t pages; /* of BOLT_PAGE_BYTES (storage/etcd/bolt_format.h) */
 };
 
 struct sr_bolt_sink {
-    /* The next bytes of the file. Any result but SR_OK ends the writing and becomes its result. */
+    /* Receives the next bytes of the file. Any result but SR_OK stops the writer and is
+     * returned. */
     int (*put)(void *arg, struct sr_bytes data, struct sr_err *err);
     void *arg;
 };
@@ -40,8 +41,8 @@ int sr_bolt_writer_add(struct sr_bolt_writer *writer, struct sr_bytes key, struc
                        struct sr_err *err);
 /* The bucket is complete, and may be empty. The names of buckets ascend. */
 int sr_bolt_writer_end_bucket(struct sr_bolt_writer *writer, const char *name, struct sr_err *err);
-/* All buckets are there. SR_CORRUPT: the file has another shape than was said, because the buckets
- * were not the same. */
+/* Finishes the file. SR_CORRUPT: its shape differs from the first pass, because the buckets
+ * differed. */
 int sr_bolt_writer_finish(struct sr_bolt_writer *writer, struct sr_bolt_shape *ret,
                           struct sr_err *err);
 void sr_bolt_writer_free(struct sr_bolt_writer *writer); /* NULL is fine */

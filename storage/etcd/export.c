@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Turns a snapshot of the state into etcd's database. The snapshot is read twice: a bbolt file
- * names its root at the beginning, and that is known only at the end.
+ * Converts a snapshot of the state to an etcd database. The snapshot is read twice, because a bbolt
+ * file starts with a pointer to its root, which is known only at the end.
  */
 #include "storage/etcd/export.h"
 
@@ -24,7 +24,7 @@ struct export
     const atomic_bool *stopping;
     struct sr_snapshot_reader *reader;
     struct sr_bolt_writer *writer;
-    struct sr_snapshot_header header; /* its parts are gone once the next chunk is read */
+    struct sr_snapshot_header header; /* its system records are valid only until the next chunk */
     EVP_MD_CTX *digest;
     struct sr_subject_cipher *cipher;
     struct sr_system_record *erasure; /* one version for both passes; may be NULL */
@@ -149,7 +149,7 @@ static int write_keys(struct export *export, struct sr_err *err)
     int status = SR_OK;
     while (status == SR_OK && !chunk.last) {
         if (export->stopping != NULL && atomic_load(export->stopping)) {
-            return sr_err_set(err, SR_CLOSED, "it is to stop");
+            return sr_err_set(err, SR_CLOSED, "canceled");
         }
         status = sr_snapshot_reader_next(export->reader, &chunk, err);
         if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {
@@ -197,7 +197,7 @@ static int read_header(struct export *export, struct sr_err *err)
     return status == SR_OK ? sr_snapshot_header_unpack(chunk.data, &export->header, err) : status;
 }
 
-/* Write the whole database. @shape NULL: only find out its shape. */
+/* Writes the entire database or, if @shape is NULL, only computes its shape. */
 static int write_database(struct export *export, const struct sr_bolt_shape *shape,
                           const struct sr_bolt_sink *sink, struct sr_bolt_shape *ret,
                           struct sr_err *err)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The state as the file that `etcdctl snapshot save` gets from etcd: a bbolt database with the
- * buckets of etcd 3.5, and its SHA-256 behind it. `etcdutl snapshot restore` makes an etcd of it.
+ * Exports the state in the format of `etcdctl snapshot save`: a bbolt database with etcd 3.5's
+ * buckets, followed by its SHA-256. `etcdutl snapshot restore` can restore it.
  */
 #ifndef SR_STORAGE_ETCD_EXPORT_H
 #define SR_STORAGE_ETCD_EXPORT_H
@@ -14,7 +14,7 @@
 
 struct sr_store;
 
-/* Who gets the file. Any result but SR_OK ends the export and becomes its result. */
+/* Receives the file. Any result but SR_OK stops the export and is returned. */
 struct sr_export_sink {
     /* The file will have @bytes bytes. Called once, before the first of them. */
     int (*begin)(void *arg, uint64_t bytes, struct sr_err *err);
@@ -22,10 +22,10 @@ struct sr_export_sink {
     void *arg;
 };
 
-/* Write the state of @store, as its last flush left it. It is read twice, and compaction waits
- * meanwhile, within the bounds of sr_snapshot_reader_open, whose errors this has, too. Blocks. The
- * file is in the clear: it belongs on no disk of ours. @stopping: set it from any thread, and the
- * export ends with SR_CLOSED. NULL: never. */
+/* Exports the state of @store as of its last flush. Blocks while it reads the state twice, and
+ * holds back compaction within the bounds of sr_snapshot_reader_open, whose errors it also returns.
+ * The output is unencrypted and must never be written to a node's disk. Setting @stopping (may be
+ * NULL) from any thread cancels the export with SR_CLOSED. */
 int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
               const atomic_bool *stopping, struct sr_err *err);
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd hashes the pairs of its bucket "key" in the order of their revisions (mvcc/hash.go). Of what
- * is not newer than the last compaction, it takes only what is still alive at the wanted revision,
- * since some members may have removed the rest already, and others not. If nothing at all is alive
- * then, it takes what the compaction has left.
+ * Reproduces etcd's hash of its "key" bucket in revision order (mvcc/hash.go). At or below the last
+ * compaction, etcd includes only versions that are still live at the requested revision, because
+ * members may differ in whether they have removed the rest. If no key is live then, it includes
+ * what the compaction left.
  */
 #include "storage/etcd/hash.h"
 
@@ -12,7 +12,7 @@
 #include "storage/etcd/pair.h"
 #include "storage/mvcc/erasure/hidden.h"
 
-/* A view holds pages that LMDB could use again: after so many lookups there is a new one. */
+/* An open view prevents LMDB from reusing pages, so it is reopened after this many lookups. */
 #define LOOKUPS_PER_VIEW 1000
 
 struct hasher {
@@ -110,7 +110,7 @@ static int add_chunk(struct hasher *hasher, struct sr_bytes chunk, struct sr_err
     return status;
 }
 
-/* Take the point of the snapshot from its first chunk. */
+/* Reads the snapshot's revision from its first chunk. */
 static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision, struct sr_err *err)
 {
     struct sr_snapshot_header header;
@@ -119,7 +119,7 @@ static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision,
         return status;
     }
     if (revision > header.state.revision) {
-        return sr_err_set(err, SR_INVALID, "the revision is not there yet");
+        return sr_err_set(err, SR_INVALID, "the revision has not been flushed yet");
     }
     *hasher->result =
         (struct sr_etcd_hash){.hash = sr_crc32c(0, "key", 3), /* the bucket's name */
@@ -137,7 +137,7 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
     struct sr_snapshot_chunk chunk = {0};
     int status = sr_snapshot_reader_open_backup(store, 0, &reader, err);
     while (status == SR_OK && !chunk.last) {
-        status = atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "it is to stop")
+        status = atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
                                        : sr_snapshot_reader_next(reader, &chunk, err);
         if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_HEADER) {
             status = begin(&hasher, chunk.data, revision, err);

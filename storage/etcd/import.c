@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads etcd's database and stages it as if it were a full backup
- * (storage/backup/restore/staging.h), in the format of a snapshot. That checks it once more, and
- * reads it back from the disk at the end.
+ * Reads an etcd database and stages it in snapshot format, like a full backup
+ * (storage/backup/restore/staging.h). Staging validates it again and finally reads it back from
+ * disk.
  *
- * etcd may have been in the middle of a compaction. So the versions are staged as if nothing were
- * compacted, and the new node compacts them when it starts.
+ * etcd may have been in the middle of a compaction, so the versions are staged as uncompacted, and
+ * the new node compacts them at startup.
  */
 #include "storage/etcd/import.h"
 
@@ -29,7 +29,7 @@
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"
 
-/* A snapshot has 512 bytes or a multiple of that, and its digest. */
+/* An etcd snapshot is a multiple of 512 bytes, plus its digest. */
 #define SECTOR_BYTES 512
 /* The staged archive has no cluster of its own; its log has this one entry. */
 #define CLUSTER_ID 1
@@ -43,11 +43,11 @@ struct importer {
     int64_t revision; /* the last one */
     int64_t compact_revision;
     struct sr_buf leases;  /* struct sr_lease of each */
-    struct sr_buf users;   /* the packed record of users and roles; empty: there is none */
+    struct sr_buf users;   /* the packed auth state; empty: there is none */
     struct sr_arena arena; /* one pair, unpacked */
     struct etcd_subjects subjects;
     struct sr_buf chunk;
-    struct sr_snapshot_position position; /* behind what was staged, with its counts */
+    struct sr_snapshot_position position; /* after the staged data, with its counts */
 };
 
 /* ---- The file ---- */
@@ -75,7 +75,7 @@ static int check_digest(int fd, uint64_t size, EVP_MD_CTX *digest, struct sr_err
     }
     return memcmp(expected, found, sizeof(expected)) == 0
                ? SR_OK
-               : sr_err_set(err, SR_CORRUPT, "its SHA-256 is not the one at its end");
+               : sr_err_set(err, SR_CORRUPT, "SHA-256 mismatch: the file is corrupt");
 }
 
 static int open_file(struct importer *importer, struct sr_err *err)
@@ -83,7 +83,7 @@ static int open_file(struct importer *importer, struct sr_err *err)
     const struct sr_import *import = importer->import;
     struct stat stat;
     if (fstat(import->fd, &stat) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "look at the file");
+        return sr_err_errno(err, SR_IO, errno, "stat the file");
     }
     uint64_t size = (uint64_t)stat.st_size;
     if (size % SECTOR_BYTES == ETCD_DIGEST_BYTES) {
@@ -97,13 +97,12 @@ static int open_file(struct importer *importer, struct sr_err *err)
         }
     } else if (!import->without_digest) {
         return sr_err_set(err, SR_REJECTED,
-                          "it has no SHA-256 at its end, so damage could go "
-                          "unnoticed");
+                          "it has no SHA-256 at its end, so corruption could go undetected");
     }
     return sr_bolt_reader_open(import->fd, size, &importer->reader, err);
 }
 
-/* ---- What is in it ---- */
+/* ---- Contents ---- */
 
 static int parse_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *ret_sub_revision,
                           bool *ret_tombstone, struct sr_err *err)
@@ -111,12 +110,12 @@ static int parse_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *
     *ret_tombstone =
         key.size == ETCD_TOMBSTONE_BYTES && key.data[ETCD_REVISION_BYTES] == ETCD_TOMBSTONE;
     if ((key.size != ETCD_REVISION_BYTES && !*ret_tombstone) || key.data[8] != '_') {
-        return sr_err_set(err, SR_CORRUPT, "a key of %zu bytes is no revision", key.size);
+        return sr_err_set(err, SR_CORRUPT, "a key of %zu bytes is not a revision", key.size);
     }
     uint64_t revision = sr_get_u64(key.data);
     uint64_t sub_revision = sr_get_u64(key.data + 9);
     if (revision == 0 || revision >= SR_SNAPSHOT_END || sub_revision >= UINT32_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "revision %" PRIu64 ", place %" PRIu64, revision,
+        return sr_err_set(err, SR_CORRUPT, "revision %" PRIu64 ", sub-revision %" PRIu64, revision,
                           sub_revision);
     }
     *ret_revision = (int64_t)revision;
@@ -134,7 +133,7 @@ static int scan_revision(void *arg, struct sr_bytes key, struct sr_bytes value, 
     return parse_revision(key, &importer->revision, &sub_revision, &tombstone, err);
 }
 
-/* A compaction that has begun has removed some versions, if it has not finished. */
+/* A scheduled but unfinished compaction may already have removed some versions. */
 static int scan_compaction(void *arg, struct sr_bytes key, struct sr_bytes value,
                            struct sr_err *err)
 {
@@ -179,7 +178,7 @@ static int scan_metadata(struct importer *importer, struct sr_err *err)
     if (status == SR_OK) {
         status = sr_bolt_reader_each(importer->reader, "meta", scan_compaction, importer, err);
     }
-    /* All that was written last may have been deleted and compacted. */
+    /* The latest writes may all have been deleted and compacted. */
     if (status == SR_OK && importer->compact_revision > importer->revision) {
         importer->revision = importer->compact_revision;
     }
@@ -240,12 +239,12 @@ static int check_pair(const Mvccpb__KeyValue *pair, int64_t revision, struct sr_
 {
     if (pair->key.len > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_LIMIT,
-                          "revision %" PRId64 " has a key of %zu bytes; the longest here has %d",
-                          revision, pair->key.len, SR_KEY_BYTES_MAX);
+                          "revision %" PRId64 " has a key of %zu bytes; the limit is %d", revision,
+                          pair->key.len, SR_KEY_BYTES_MAX);
     }
     if (pair->value.len > SR_REQUEST_BYTES_CEILING) {
         return sr_err_set(err, SR_LIMIT,
-                          "revision %" PRId64 " has a value of %zu bytes; the longest here has %d",
+                          "revision %" PRId64 " has a value of %zu bytes; the limit is %d",
                           revision, pair->value.len, SR_REQUEST_BYTES_CEILING);
     }
     return SR_OK;

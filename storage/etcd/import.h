@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The first state of a new cluster, from a snapshot of etcd: a file of `etcdctl snapshot save`, of
- * Strongroom's own export, or the file `member/snap/db` of a stopped etcd 3.4 or newer. Keys keep
- * their revisions, and so does their history.
+ * Builds a new cluster's initial state from an etcd snapshot: the output of `etcdctl snapshot save`
+ * or Strongroom's own export, or `member/snap/db` of a stopped etcd 3.4 or later. Keys keep their
+ * revisions and history.
  */
 #ifndef SR_STORAGE_ETCD_IMPORT_H
 #define SR_STORAGE_ETCD_IMPORT_H
@@ -11,19 +11,18 @@
 
 struct sr_import {
     int fd; /* of the file; the caller's */
-    /* Take a file that has no SHA-256 at its end. Only `snapshot save` writes one. */
+    /* Accept a file without a trailing SHA-256. Only `snapshot save` writes one. */
     bool without_digest;
     /* Values below these subjects are encrypted. Valid, and without overlap (proto/subject.h). */
     char *const *patterns;
     size_t pattern_count;
-    /* Where the state goes, and what becomes of it. The ids and bounds of archives are set here. */
+    /* The destination and its options. The importer sets the archive IDs and bounds. */
     struct sr_staged_options staged;
 };
 
-/* Build the state. If this fails, delete what is in the directory. Blocks.
- * SR_FORMAT: the file is no database of etcd. SR_REJECTED: it has no SHA-256. SR_CORRUPT: it is
- * damaged. SR_LIMIT: it has a key or value that is too long here; the text says at which revision.
- * Other errors are those of storage/backup/restore/staging.h. */
+/* Builds the state, blocking. After a failure, delete the directory's contents. Errors: SR_FORMAT
+ * if the file is not an etcd database, SR_REJECTED if it has no SHA-256, SR_CORRUPT, SR_LIMIT (with
+ * the revision) if a key or value is too long, and those of storage/backup/restore/staging.h. */
 int sr_import_run(struct sr_import *import, struct sr_staged_result *ret, struct sr_err *err);
 
 #endif

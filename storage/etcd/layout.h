@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What etcd keeps in its database (server/storage/schema of etcd 3.5 to 3.7).
+ * Describes the contents of etcd's database (server/storage/schema of etcd 3.5 to 3.7).
  *
- *   bucket    key                              value
- *   key       revision u64, '_', place u64,    mvccpb.KeyValue; of a deletion only its key
- *             and 't' for a deletion
- *   lease     id u64                           leasepb.Lease
- *   meta      "consistent_index", "term"       u64
- *             "finishedCompactRev",            revision u64, '_', 0 u64
- *             "scheduledCompactRev"
- *   auth, authUsers, authRoles                 see users.c
+ *    bucket    key                              value
+ *    key       revision u64, '_', sub-revision  mvccpb.KeyValue; for a deletion, only its key
+ *              u64, and 't' for a deletion
+ *    lease     id u64                           leasepb.Lease
+ *    meta      "consistent_index", "term"       u64
+ *              "finishedCompactRev",            revision u64, '_', 0 u64
+ *              "scheduledCompactRev"
+ *    auth, authUsers, authRoles                 see users.c
  *
- * Integers are big-endian. The other buckets are about members, and a restore makes them anew.
+ * Integers are big-endian. The other buckets describe members, and a restore recreates them.
  */
 #ifndef SR_STORAGE_ETCD_LAYOUT_H
 #define SR_STORAGE_ETCD_LAYOUT_H

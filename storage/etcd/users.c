@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Turns our users record into etcd's three buckets for an export, and those buckets into a record
- * for an import. An import checks the names and sorts the permissions.
+ * Converts between the auth state and etcd's three auth buckets. An import validates the names and
+ * sorts the permissions.
  */
 #include "storage/etcd/users.h"
 
@@ -150,7 +150,7 @@ static void *allocate(struct parser *parser, size_t size)
     return memory;
 }
 
-/* The bytes as a text, which has no zero in it. NULL: they are none. */
+/* Copies @bytes to a string. Returns NULL if they contain a NUL or memory is exhausted. */
 static char *text_of(struct parser *parser, struct sr_bytes bytes)
 {
     char *text = allocate(parser, bytes.size + 1);
@@ -163,15 +163,15 @@ static char *text_of(struct parser *parser, struct sr_bytes bytes)
 
 static int bad_entry(const char *what, struct sr_err *err)
 {
-    return sr_err_set(err, SR_CORRUPT, "a %s that cannot be", what);
+    return sr_err_set(err, SR_CORRUPT, "invalid %s", what);
 }
 
 static int check_name(struct sr_bytes name, size_t size_max, const char *what, struct sr_err *err)
 {
     return name.size <= size_max
                ? SR_OK
-               : sr_err_set(err, SR_LIMIT, "a %s has a name of %zu bytes; the longest here has %zu",
-                            what, name.size, size_max);
+               : sr_err_set(err, SR_LIMIT, "a %s has a name of %zu bytes; the limit is %zu", what,
+                            name.size, size_max);
 }
 
 static int compare_permissions(const void *one, const void *other)
@@ -240,8 +240,8 @@ static int pack_auth_state(struct parser *parser, struct sr_buf *out, struct sr_
     }
     size_t size = strongroom__auth_state__get_packed_size(state);
     if (size > SR_USERS_BYTES_MAX) {
-        return sr_err_set(err, SR_LIMIT, "users and roles take %zu bytes; the most here is %zu",
-                          size, (size_t)SR_USERS_BYTES_MAX);
+        return sr_err_set(err, SR_LIMIT, "users and roles take %zu bytes; the limit is %zu", size,
+                          (size_t)SR_USERS_BYTES_MAX);
     }
     (void)strongroom__auth_state__pack(state, sr_buf_extend(out, size));
     return SR_OK;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the credentials of an S3 target. The text of a file or a command stays in secret memory
- * until credentials_parse.c has read it. The caller's old credentials stay as they are unless new
- * ones were found.
+ * Loads the credentials of an S3 target. File and command output stays in secret memory while it is
+ * parsed. The caller's credentials are replaced only on success.
  */
 #include "storage/target/credentials.h"
 
@@ -55,7 +54,7 @@ static int read_file(const char *path, char *text, size_t *ret_size, struct sr_e
         status = sr_err_set(err, SR_INVALID, "credentials file %s: not a file", path);
     } else if (sr_secret_file_is_exposed(&info)) {
         status = sr_err_set(err, SR_REJECTED,
-                            "credentials file %s: mode %04o lets others at it; run: chmod 0600 %s",
+                            "credentials file %s: mode %04o is too permissive; run: chmod 0600 %s",
                             path, (unsigned)info.st_mode & 07777u, path);
     } else {
         status = read_all(fd, path, text, ret_size, err);
@@ -95,7 +94,7 @@ static int from_text(const struct sr_credentials_source *source, struct sr_crede
     char *text = sr_secret_alloc(SR_CREDENTIALS_TEXT_MAX);
     const char *profile = source->profile == NULL ? "default" : source->profile;
     int status = source->file != NULL ? read_file(source->file, text, &size, err)
-                                      : sr_shell_run(source->command, source->cancelled, text,
+                                      : sr_shell_run(source->command, source->canceled, text,
                                                      SR_CREDENTIALS_TEXT_MAX, &size, err);
     if (status != SR_OK && source->file == NULL) {
         sr_err_prefix(err, "credentials_command");

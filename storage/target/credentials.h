@@ -21,7 +21,7 @@ struct sr_credentials {
     char access_key[160];
     char secret_key[320];
     char session_token[8192]; /* "": none */
-    uint64_t expires_ms;      /* 0: they do not say */
+    uint64_t expires_ms;      /* 0: no known expiry */
 };
 
 /* Strings are borrowed. */
@@ -31,12 +31,12 @@ struct sr_credentials_source {
     const char *command;
     const char *region; /* of STS */
     const char *proxy;  /* for STS; NULL: none */
-    const atomic_bool *cancelled;
+    const atomic_bool *canceled;
 };
 
-/* Read the credentials. SR_NOT_FOUND, SR_REJECTED (others may read the file, or the command
- * failed), SR_INVALID (not understood), SR_TIMEOUT (the command took more than 30 s), SR_AGAIN,
- * SR_CLOSED. No error text shows any part of them. */
+/* Loads the credentials. Errors never contain any of them: SR_NOT_FOUND, SR_REJECTED (the file is
+ * too permissive, or the command failed), SR_INVALID (parse error), SR_TIMEOUT (the command took
+ * more than 30 s), SR_AGAIN, SR_CLOSED. */
 int sr_credentials_load(const struct sr_credentials_source *source, struct sr_credentials *ret,
                         struct sr_err *err);
 

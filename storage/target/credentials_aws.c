@@ -60,9 +60,9 @@ static size_t on_response(char *data, size_t size, size_t count, void *arg)
 
 static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
 {
-    const atomic_bool *cancelled = ((struct exchange *)arg)->source->cancelled;
+    const atomic_bool *canceled = ((struct exchange *)arg)->source->canceled;
     (void)a, (void)b, (void)c, (void)d;
-    return cancelled != NULL && atomic_load(cancelled);
+    return canceled != NULL && atomic_load(canceled);
 }
 
 #define SET(option, value) (curl_easy_setopt(curl, option, value) == CURLE_OK)

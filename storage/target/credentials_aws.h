@@ -14,10 +14,10 @@
 
 #include "storage/target/credentials.h"
 
-/* Ask the first provider that the environment configures. Blocks for at most 10 s a request, and
- * needs libcurl to be initialized. SR_NOT_FOUND: none is configured, and no instance metadata
- * service responds. SR_AGAIN: the provider is unreachable or failing. SR_REJECTED, SR_INVALID,
- * SR_CLOSED. No error text contains a token or a response. */
+/* Queries the first provider that the environment configures. Blocks for at most 10 s per request,
+ * and requires libcurl to be initialized. SR_NOT_FOUND: none is configured, and no instance
+ * metadata service responds. SR_AGAIN: the provider is unreachable or failing. Also SR_REJECTED,
+ * SR_INVALID, SR_CLOSED. Errors never contain a token or a response. */
 int sr_credentials_from_role(const struct sr_credentials_source *source, struct sr_credentials *ret,
                              struct sr_err *err);
 

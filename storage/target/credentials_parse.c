@@ -35,7 +35,7 @@ static bool is_name(struct sr_bytes name, const char *text)
     return name.size == strlen(text) && strncasecmp((const char *)name.data, text, name.size) == 0;
 }
 
-/* Names of profiles are case-sensitive. "[profile NAME]" is the form in AWS's other file. */
+/* Profile names are case-sensitive. "[profile NAME]" is the form used in ~/.aws/config. */
 static bool is_profile(struct sr_bytes section, const char *profile)
 {
     static const char word[] = "profile ";
@@ -60,8 +60,8 @@ static bool copy_value(char *out, size_t size_max, struct sr_bytes value)
     return true;
 }
 
-/* Read "2026-11-23T10:00:00Z", with any zone, with or without fractions. If it is not understood,
- * there is no expiry time: the server will say when the credentials have expired. */
+/* Parses "2026-11-23T10:00:00Z", with any zone and optional fractions. On failure there is no
+ * expiry time, and the server's rejection reveals the expiry instead. */
 static void parse_time(uint64_t *out_ms, struct sr_bytes value)
 {
     char text[40];
@@ -133,7 +133,7 @@ static int parse_lines(struct sr_bytes text, const char *profile, struct sr_cred
             found = true;
             if (!sr_credentials_set(ret, trim((struct sr_bytes){line.data, before}),
                                     (struct sr_bytes){equals + 1, line.size - before - 1})) {
-                return sr_err_set(err, SR_INVALID, "line %u has a value that cannot be", number);
+                return sr_err_set(err, SR_INVALID, "line %u has an invalid value", number);
             }
         }
     }
@@ -166,7 +166,7 @@ static int parse_json(struct sr_bytes text, struct sr_credentials *ret, struct s
     struct sr_json_tree tree;
     int status = sr_json_parse(text, &tree, err);
     if (status == SR_OK && (tree.size < text.size || !parse_object(tree.root, ret, 0))) {
-        status = sr_err_set(err, SR_INVALID, "not JSON with credentials");
+        status = sr_err_set(err, SR_INVALID, "the JSON does not contain valid credentials");
     }
     json_decref(tree.root);
     return status;

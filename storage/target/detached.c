@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The caller's side of a detached target. Each call hands a job to the worker thread and waits for
- * its result. If nothing moves for too long, the caller gives up and leaves the thread behind.
+ * Runs a target's calls on a worker thread. The caller submits a job and waits for its result. If
+ * there is no progress for too long, it abandons the job; the worker then finishes the call, aborts
+ * any open put, and returns to IDLE.
+ *
+ *    IDLE ──submit──► RUNNING ──call returns──► DONE ──the caller takes the result──► IDLE
+ *                      │ ▲
+ *     data or objects  ▼ │ the caller replies
+ *                   CHUNK_READY
+ *
+ * Arguments are copied, because the caller may have returned before the worker reads them. A chunk
+ * stays valid until the caller replies or abandons the job.
  */
 #include "storage/target/detached.h"
 
@@ -13,9 +22,9 @@
 #include "base/check.h"
 #include "storage/target/detached_internal.h"
 
-/* How long a cancelled call, or one that cleans up, still gets. */
+/* The time that a canceled call still gets to finish or clean up. */
 #define CANCEL_GRACE_MS 2000
-#define POLL_MS         200 /* look this often for progress and cancellation */
+#define POLL_MS         200 /* interval for checking progress and cancellation */
 
 struct detached {
     struct sr_target base;
@@ -25,7 +34,7 @@ struct detached {
     unsigned timeout_ms;
 };
 
-/* ---- Asking ---- */
+/* ---- The caller ---- */
 
 /* Receives bytes or objects from the thread. */
 typedef int (*chunk_cb)(void *arg, const void *data, size_t size, struct sr_err *err);
@@ -45,11 +54,11 @@ static struct timespec deadline_after(unsigned ms)
     return at;
 }
 
-/* How much longer to wait for an answer. Lock held. */
+/* The remaining time to wait for a result. Used with the lock held. */
 struct timer {
     unsigned left_ms;
     unsigned long long moved_bytes;
-    bool is_cancelled;
+    bool is_canceled;
 };
 
 static void wait_for_progress(struct detached *detached, struct timer *timer)
@@ -59,10 +68,10 @@ static void wait_for_progress(struct detached *detached, struct timer *timer)
     unsigned long long moved = atomic_load(&worker->inner->moved_bytes);
     bool slept = pthread_cond_timedwait(&worker->changed, &worker->mutex, &at) != 0;
     timer->left_ms -= slept ? (timer->left_ms < POLL_MS ? timer->left_ms : POLL_MS) : 0;
-    if (atomic_load(&detached->base.cancelled) && !timer->is_cancelled) {
-        timer->is_cancelled = true;
+    if (atomic_load(&detached->base.canceled) && !timer->is_canceled) {
+        timer->is_canceled = true;
         timer->left_ms = timer->left_ms < CANCEL_GRACE_MS ? timer->left_ms : CANCEL_GRACE_MS;
-    } else if (moved != timer->moved_bytes && !timer->is_cancelled) {
+    } else if (moved != timer->moved_bytes && !timer->is_canceled) {
         timer->moved_bytes = moved;
         timer->left_ms = detached->timeout_ms;
     }
@@ -74,7 +83,7 @@ static void deliver_chunk(struct sr_detached_worker *worker, chunk_cb on_chunk, 
     struct sr_err err = {0};
     const void *data = worker->chunk;
     size_t size = worker->chunk_size;
-    sr_check(on_chunk != NULL); /* only GET and LIST tell something */
+    sr_check(on_chunk != NULL); /* only GET and LIST produce chunks */
     pthread_mutex_unlock(&worker->mutex);
     int status = on_chunk(arg, data, size, &err);
     pthread_mutex_lock(&worker->mutex);
@@ -88,8 +97,8 @@ static int abandon_job(struct detached *detached, const struct timer *timer, str
 {
     detached->worker->abandoned = true;
     pthread_cond_broadcast(&detached->worker->changed);
-    return timer->is_cancelled ? sr_err_set(err, SR_CLOSED, "the node stops")
-                               : sr_err_set(err, SR_TIMEOUT, "the file system does not answer");
+    return timer->is_canceled ? sr_err_set(err, SR_CLOSED, "the node is shutting down")
+                              : sr_err_set(err, SR_TIMEOUT, "the file system is not responding");
 }
 
 /* Lock held. */
@@ -115,8 +124,7 @@ static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct
     return worker->job.status;
 }
 
-/* Let the thread do @job, and wait for the results in it. @on_chunk and @arg: only for GET and
- * LIST. */
+/* Runs @job on the worker and waits for its results. @on_chunk and @arg are for GET and LIST. */
 static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_chunk, void *arg,
                          struct sr_err *err)
 {
@@ -127,10 +135,12 @@ static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_
     if (!detached->has_thread) {
         detached->has_thread =
             pthread_create(&detached->thread, NULL, sr_detached_run, worker) == 0;
-        status = detached->has_thread ? SR_OK : sr_err_set(err, SR_LIMIT, "no thread for it");
+        status = detached->has_thread
+                     ? SR_OK
+                     : sr_err_set(err, SR_LIMIT, "failed to start the worker thread");
     }
     if (status == SR_OK && worker->state != IDLE) {
-        status = sr_err_set(err, SR_TIMEOUT, "the file system still does not answer");
+        status = sr_err_set(err, SR_TIMEOUT, "the file system is still not responding");
     }
     if (status == SR_OK) {
         worker->job = *job;
@@ -151,7 +161,7 @@ static struct job job_of(enum call call, const char *name)
     return job;
 }
 
-/* ---- The table ---- */
+/* ---- Target operations ---- */
 
 static int detached_probe(struct sr_target *target, struct sr_err *err)
 {
@@ -195,9 +205,7 @@ static int detached_put_finish(struct sr_target_put *put, struct sr_target_objec
 static void detached_put_abort(struct sr_target_put *put)
 {
     struct job job = {.call = PUT_ABORT};
-    (void)run_on_worker(put->target, &job, NULL, NULL,
-                        NULL); /* if nobody answers, the thread does it later
-                                */
+    (void)run_on_worker(put->target, &job, NULL, NULL, NULL); /* or later by the worker */
     sr_free(put);
 }
 
@@ -259,14 +267,14 @@ static int detached_clean(struct sr_target *target, const char *prefix, uint64_t
     return status;
 }
 
-/* ---- Up and down ---- */
+/* ---- Open and close ---- */
 
 static void detached_wake(struct sr_target *target)
 {
-    atomic_store(&detached_of(target)->worker->inner->cancelled, true);
+    atomic_store(&detached_of(target)->worker->inner->canceled, true);
 }
 
-/* A thread that hangs is left behind. It frees everything if it ever comes back. */
+/* A hung worker is detached, and frees everything if its call ever returns. */
 static void detached_close(struct sr_target *target)
 {
     struct detached *detached = detached_of(target);
@@ -279,7 +287,7 @@ static void detached_close(struct sr_target *target)
     pthread_mutex_lock(&worker->mutex);
     bool is_idle = worker->state == IDLE;
     worker->closed = true;
-    atomic_store(&worker->inner->cancelled, true);
+    atomic_store(&worker->inner->canceled, true);
     pthread_cond_broadcast(&worker->changed);
     pthread_mutex_unlock(&worker->mutex);
     sr_check((is_idle ? pthread_join(detached->thread, NULL) : pthread_detach(detached->thread)) ==

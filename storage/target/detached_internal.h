@@ -31,33 +31,31 @@ struct job {
     char name[SR_TARGET_NAME_MAX]; /* or prefix */
     struct sr_target_put_options options;
     uint64_t offset, size, before_ms;
-    /* What came of it. */
+    /* Results. */
     int status;
     struct sr_err err;
     struct sr_target_object object;
     uint64_t count;
 };
 
-/* Both threads use it. The worker thread frees it, if there is one. */
+/* Shared by both threads. The worker thread frees it, if it was started. */
 struct sr_detached_worker {
     struct sr_target *inner;
-    pthread_mutex_t mutex; /* all below */
+    pthread_mutex_t mutex; /* protects the fields below */
     pthread_cond_t changed;
     enum state state;
-    bool abandoned; /* nobody waits for the job any more */
-    bool closed;    /* nor for another one */
+    bool abandoned; /* the caller no longer waits for the job */
+    bool closed;    /* no more jobs will be submitted */
     struct job job;
     struct sr_buf data;        /* to be put */
-    struct sr_target_put *put; /* of inner, that is open; the thread's own */
+    struct sr_target_put *put; /* the open put of inner; worker thread only */
     const void *chunk;         /* to the caller: bytes, or objects */
     size_t chunk_size;
     int reply; /* the caller's */
     struct sr_err reply_err;
 };
 
-/* The function of the thread. @arg is the worker. */
 void *sr_detached_run(void *arg);
-/* Call this when the thread has ended, or was never started. */
 void sr_detached_worker_free(struct sr_detached_worker *worker);
 
 #endif

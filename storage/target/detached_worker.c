@@ -11,7 +11,7 @@
 
 #define OBJECTS_MAX ((size_t)1000) /* that are passed on at a time */
 
-/* Give the caller @size bytes at @data, and wait for its answer. */
+/* Passes @size bytes at @data to the caller and waits for its reply. */
 static int send_chunk(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     struct sr_detached_worker *worker = arg;
@@ -155,7 +155,7 @@ void *sr_detached_run(void *arg)
         pthread_mutex_unlock(&worker->mutex);
         worker->job.status = perform(worker, &worker->job);
         pthread_mutex_lock(&worker->mutex);
-        if (worker->abandoned) { /* nobody will finish an open put */
+        if (worker->abandoned) { /* the caller will never finish an open put */
             pthread_mutex_unlock(&worker->mutex);
             put_abort(worker);
             pthread_mutex_lock(&worker->mutex);

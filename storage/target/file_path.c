@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens the directory of an object, one step at a time, and follows no symbolic link below DIR.
- * Somebody with access to the backup storage could otherwise put a link there, and make the node
+ * Opens an object's directory one component at a time, without following symbolic links below DIR.
+ * An attacker with access to the backup storage could otherwise plant a link that makes the node
  * overwrite or remove its own files.
  */
 #include <fcntl.h>
@@ -23,7 +23,7 @@ static int step_failed(int parent, const char *component, struct sr_err *err)
     int failed = errno;
     struct stat info;
     if (fstatat(parent, component, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(info.st_mode)) {
-        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and none is followed",
+        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and links are not followed",
                           component);
     }
     return sr_err_errno(err, sr_file_errno_status(failed), failed, "its directory");
@@ -33,7 +33,7 @@ static int step_failed(int parent, const char *component, struct sr_err *err)
 static int step(int parent, const char *component, bool make, int *ret_fd, struct sr_err *err)
 {
     if (make && mkdirat(parent, component, 0700) != 0 && errno != EEXIST) {
-        return sr_file_fail(err, "make a directory for it");
+        return sr_file_fail(err, "create its directory");
     }
     int status = make ? sr_file_sync(parent, err) : SR_OK;
     if (status != SR_OK) {

@@ -38,7 +38,7 @@ int sr_file_put_begin(struct sr_target *target, const char *name,
     char incoming[64];
     int status = sr_file_is_directory(sr_file_target_of(target)->dir, err);
     if (status == SR_OK && getrandom(&random, sizeof(random), 0) != sizeof(random)) {
-        status = sr_err_set(err, SR_CRYPTO, "no random number");
+        status = sr_err_set(err, SR_CRYPTO, "failed to get random bytes");
     }
     snprintf(incoming, sizeof(incoming), "%s%016llx", sr_file_incoming_of(name),
              (unsigned long long)random);
@@ -66,7 +66,7 @@ int sr_file_put_write(struct sr_target_put *base, const void *data, size_t size,
     struct sr_target *target = base->target;
     const uint8_t *at = data;
     while (size > 0) {
-        int status = sr_file_check_cancelled(target, err);
+        int status = sr_file_check_canceled(target, err);
         if (status != SR_OK) {
             return status;
         }
@@ -89,13 +89,13 @@ int sr_file_put_write(struct sr_target_put *base, const void *data, size_t size,
             errno = -failed;
             return sr_file_fail(err, "sync");
         }
-        (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)done, &target->cancelled);
+        (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)done, &target->canceled);
     }
     return SR_OK;
 }
 
-/* Not every file system supports renameat2. Without it, a file that somebody else puts at the same
- * moment is replaced. */
+/* Not every file system supports renameat2. Without it, a concurrently created file of the same
+ * name is replaced. */
 static int move_to(const struct file_put *put, const struct sr_file_location *location)
 {
     if (!put->base.options.replace) {
@@ -121,8 +121,8 @@ static int publish_file(struct file_put *put, struct sr_err *err)
         return status;
     }
     if (move_to(put, &location) != 0) {
-        status = errno == EEXIST ? sr_err_set(err, SR_EXISTS, "there is an object of that name")
-                                 : sr_file_fail(err, "move it into place");
+        status = errno == EEXIST ? sr_err_set(err, SR_EXISTS, "the object already exists")
+                                 : sr_file_fail(err, "rename the file");
     } else {
         put->incoming[0] = 0;
         status = sr_file_sync(location.dir_fd, err);
@@ -144,15 +144,15 @@ int sr_file_put_finish(struct sr_target_put *base, struct sr_target_object *ret,
 {
     struct file_put *put = (struct file_put *)base;
     struct stat info;
-    int status = sr_file_check_cancelled(base->target, err);
+    int status = sr_file_check_canceled(base->target, err);
     if (status == SR_OK) {
         status = publish_file(put, err);
     }
     if (status == SR_OK && fstat(put->fd, &info) != 0) {
-        status = sr_file_fail(err, "look at it");
+        status = sr_file_fail(err, "stat the file");
     }
     if (status == SR_OK && (uint64_t)info.st_size != base->size) {
-        status = sr_err_set(err, SR_CORRUPT, "%lld bytes are there of %llu",
+        status = sr_err_set(err, SR_CORRUPT, "size mismatch: %lld of %llu bytes stored",
                             (long long)info.st_size, (unsigned long long)base->size);
     }
     if (status == SR_OK) {

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A directory as a target: mounted storage of any kind.
+ * Implements a backup target in a directory on any mounted storage.
  *
- *   DIR/.incoming-RANDOM ──write, sync──► rename ──► DIR/NAME ──► sync of the directories
+ *    DIR/.incoming-RANDOM ──write, sync──► rename ──► DIR/NAME ──► sync of the directories
  *
- * DIR itself is never created. If the mount is missing, DIR is missing too, and nothing is written
- * to the disk below the mount point. Names of objects do not begin with a dot, so unfinished files
- * are never listed.
+ * DIR itself is never created, so if the mount is missing, nothing is written to the disk under the
+ * mount point. Object names cannot start with a dot, so unfinished files are never listed.
  *
- * If the server of the mount is gone, a call on DIR may never return. So only the thread of
- * detached.h touches DIR, and opening the target does not.
+ * A call on DIR may hang if the mount's server is unreachable. So only the worker thread of
+ * detached.h accesses DIR, and opening the target does not.
  */
 #include "storage/target/file_target.h"
 
@@ -31,7 +30,8 @@
 
 /* ---- Errors ---- */
 
-/* Translate an errno of the target's file system. SR_IO becomes SR_NO_SPACE by itself. */
+/* Maps an errno of the target's file system to a status. sr_err_errno derives SR_NO_SPACE from
+ * SR_IO. */
 int sr_file_errno_status(int number)
 {
     if (number != ENOSPC && number != EDQUOT && sr_err_is_shortage(number)) {
@@ -60,9 +60,10 @@ int sr_file_errno_status(int number)
     }
 }
 
-int sr_file_check_cancelled(const struct sr_target *target, struct sr_err *err)
+int sr_file_check_canceled(const struct sr_target *target, struct sr_err *err)
 {
-    return atomic_load(&target->cancelled) ? sr_err_set(err, SR_CLOSED, "the node stops") : SR_OK;
+    return atomic_load(&target->canceled) ? sr_err_set(err, SR_CLOSED, "the node is shutting down")
+                                          : SR_OK;
 }
 
 /* ---- Paths ---- */
@@ -80,7 +81,7 @@ int sr_file_is_directory(const char *path, struct sr_err *err)
     if (stat(path, &info) != 0) {
         return sr_file_fail(err, "the directory");
     }
-    return S_ISDIR(info.st_mode) ? SR_OK : sr_err_set(err, SR_INVALID, "that is no directory");
+    return S_ISDIR(info.st_mode) ? SR_OK : sr_err_set(err, SR_INVALID, "not a directory");
 }
 
 void sr_file_describe(const char *name, const struct stat *info, struct sr_target_object *ret)
@@ -98,10 +99,11 @@ static int check_range(const struct stat *info, uint64_t offset, uint64_t *size,
 {
     uint64_t file_size = (uint64_t)info->st_size;
     if (!S_ISREG(info->st_mode)) {
-        return sr_err_set(err, SR_NOT_FOUND, "that is no file");
+        return sr_err_set(err, SR_NOT_FOUND, "not a regular file");
     }
     if (offset > file_size || *size > file_size - offset) {
-        return sr_err_set(err, SR_INVALID, "it has %llu bytes only", (unsigned long long)file_size);
+        return sr_err_set(err, SR_INVALID, "the object has only %llu bytes",
+                          (unsigned long long)file_size);
     }
     *size = *size == 0 ? file_size - offset : *size;
     return SR_OK;
@@ -121,9 +123,9 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
         if (got < 0) {
             status = sr_file_fail(err, "read");
         } else if (got == 0) {
-            status = sr_err_set(err, SR_CORRUPT, "it became shorter while it was read");
+            status = sr_err_set(err, SR_CORRUPT, "the file was truncated during the read");
         } else {
-            status = sr_file_check_cancelled(target, err);
+            status = sr_file_check_canceled(target, err);
         }
         if (status == SR_OK) {
             offset += (uint64_t)got;
@@ -132,7 +134,7 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
             atomic_fetch_add_explicit(&target->moved_bytes, (unsigned long long)got,
                                       memory_order_relaxed);
             status = on_data(arg, data, (size_t)got, err);
-            (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)got, &target->cancelled);
+            (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)got, &target->canceled);
         }
     }
     sr_free(data);
@@ -177,14 +179,14 @@ static int file_head(struct sr_target *target, const char *name, struct sr_targe
         return status;
     }
     if (fstatat(location.dir_fd, location.name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
-        status = sr_file_fail(err, "look for it");
+        status = sr_file_fail(err, "stat the file");
     }
     close(location.dir_fd);
     if (status != SR_OK) {
         return status;
     }
     if (!S_ISREG(info.st_mode)) {
-        return sr_err_set(err, SR_NOT_FOUND, "that is no file");
+        return sr_err_set(err, SR_NOT_FOUND, "not a regular file");
     }
     sr_file_describe(name, &info, ret);
     return SR_OK;
@@ -200,7 +202,7 @@ static int file_list(struct sr_target *target, const char *prefix, sr_target_eac
     }
     for (size_t i = 0; i < names.count && status == SR_OK; i++) {
         struct sr_target_object object;
-        status = sr_file_check_cancelled(target, err);
+        status = sr_file_check_canceled(target, err);
         if (status == SR_OK) {
             status = file_head(target, names.names[i], &object, err);
             if (status == SR_NOT_FOUND) { /* removed meanwhile, or never a file */
@@ -335,7 +337,7 @@ int sr_target_open_file(const struct sr_target_config *config, struct sr_target 
     }
     if (config->region != NULL && !is_region(config->region)) {
         return sr_err_set(err, SR_INVALID,
-                          "region: 1 to 63 characters are wanted, without quotes or backslashes");
+                          "region: must have 1 to 63 characters, without quotes or backslashes");
     }
     struct sr_file_target *target = sr_zalloc(sizeof(*target));
     target->base.kind = &file_kind;

@@ -36,8 +36,8 @@ static inline struct sr_file_target *sr_file_target_of(struct sr_target *target)
 int sr_file_errno_status(int number);
 #define sr_file_fail(err, ...) sr_err_errno(err, sr_file_errno_status(errno), errno, __VA_ARGS__)
 
-/* SR_CLOSED when the target was cancelled. */
-int sr_file_check_cancelled(const struct sr_target *target, struct sr_err *err);
+/* Returns SR_CLOSED if the target was canceled. */
+int sr_file_check_canceled(const struct sr_target *target, struct sr_err *err);
 /* SR_INVALID when the path is too long. */
 int sr_file_path(const struct sr_target *target, const char *name, char out[PATH_MAX],
                  struct sr_err *err);
@@ -65,7 +65,7 @@ int sr_file_put_finish(struct sr_target_put *base, struct sr_target_object *ret,
                        struct sr_err *err);
 void sr_file_put_abort(struct sr_target_put *base);
 
-/* How the unfinished file of the object @name begins. */
+/* Returns the prefix of the temporary file for the object @name. */
 static inline const char *sr_file_incoming_of(const char *name)
 {
     return strncmp(name, SR_TARGET_KEYS_PREFIX, strlen(SR_TARGET_KEYS_PREFIX)) == 0

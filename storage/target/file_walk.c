@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists the files below a directory without recursion. Each directory that is found joins a list
- * of those still to read, unless no name below it can begin with the prefix.
+ * Lists files iteratively with a queue of directories, skipping those that cannot match the prefix.
  */
 #include "storage/target/file_walk.h"
 

@@ -16,9 +16,8 @@ struct sr_file_names {
     size_t capacity;
 };
 
-/* Add the names of all files below @dir that begin with @prefix, in the order of strcmp. Files
- * without a valid name are skipped, and so are files that vanish meanwhile. Zero-initialise @names,
- * and close it in any case. */
+/* Adds the names of all files under @dir that start with @prefix, in strcmp order. Skips invalid
+ * names and files that disappear. Zero-initialize @names, and close it even after an error. */
 int sr_file_walk(const char *dir, const char *prefix, struct sr_file_names *names,
                  struct sr_err *err);
 void sr_file_names_close(struct sr_file_names *names);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs HTTPS exchanges with libcurl, as of Debian 12 (7.88). Two of its habits matter here:
+ * Runs HTTPS exchanges with libcurl 7.88 (Debian 12) or later. Two of its behaviors matter here:
  *
- *   - It signs with the value of the header x-amz-content-sha256, but never adds that header. S3
- *     refuses requests without it.
- *   - It signs path and query exactly as they are given. So the query must be sorted, with a "="
- *     for each parameter, and everything but unreserved characters must be encoded.
+ * - It signs the value of the x-amz-content-sha256 header, but never adds that header, which S3
+ *   requires.
+ * - It signs the path and query exactly as given. So the query must be sorted, every parameter
+ *   needs a "=", and everything but unreserved characters must be encoded.
  */
 #include "storage/target/http.h"
 
@@ -21,14 +21,14 @@
 #include "base/clock.h"
 #include "storage/target/http_headers.h"
 
-/* libcurl asks the server before it sends a body, and waits a second for the answer. A body smaller
- * than this is sent at once: asking would take longer than sending it in vain, and some servers
- * (Ceph 16) do not always answer. */
+/* libcurl sends Expect: 100-continue and waits up to a second. Bodies below this size are sent
+ * immediately, because the wait costs more than a wasted body, and some servers (Ceph 16) do not
+ * always respond. */
 #define EXPECT_BYTES    ((size_t)1024 * 1024)
 #define EXPECT_SMALL_MS 1
 #define MS_NS           ((uint64_t)1000000)
-/* After the last byte of a body is sent, the server or a proxy may still have to write it. So a
- * larger body may stall for longer: one millisecond more for each of so many bytes. */
+/* The server or a proxy may still be writing a body after its last byte is sent, so the stall
+ * timeout grows by one millisecond per this many bytes. */
 #define BYTES_PER_MS 1024
 
 struct sr_http {
@@ -50,7 +50,7 @@ int sr_http_new(const struct sr_http_options *options, struct sr_http **ret, str
 {
     pthread_once(&once, start_library);
     if (started != CURLE_OK) {
-        return sr_err_set(err, SR_NETWORK, "libcurl does not start: %s",
+        return sr_err_set(err, SR_NETWORK, "failed to initialize libcurl: %s",
                           curl_easy_strerror(started));
     }
     struct sr_http *http = sr_zalloc(sizeof(*http));
@@ -59,7 +59,7 @@ int sr_http_new(const struct sr_http_options *options, struct sr_http **ret, str
     http->multi = curl_multi_init();
     if (http->multi == NULL) {
         sr_free(http);
-        return sr_err_set(err, SR_NETWORK, "libcurl does not start");
+        return sr_err_set(err, SR_NETWORK, "failed to initialize libcurl");
     }
     *ret = http;
     return SR_OK;
@@ -74,7 +74,7 @@ void sr_http_free(struct sr_http *http)
     }
 }
 
-/* ---- What is sent ---- */
+/* ---- Request ---- */
 
 static size_t on_read(char *out, size_t one, size_t size, void *arg)
 {
@@ -102,7 +102,7 @@ static int on_seek(void *arg, curl_off_t offset, int origin)
     return CURL_SEEKFUNC_OK;
 }
 
-/* ---- What comes back ---- */
+/* ---- Response ---- */
 
 static size_t on_body(char *data, size_t one, size_t size, void *arg)
 {
@@ -143,7 +143,7 @@ static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_o
     struct sr_http_exchange *exchange = arg;
     (void)down_total;
     (void)up_total;
-    if (exchange->cancelled != NULL && atomic_load(exchange->cancelled)) {
+    if (exchange->canceled != NULL && atomic_load(exchange->canceled)) {
         return 1;
     }
     exchange->stall_reason = sr_stall_detector_check(&exchange->stall_detector,
@@ -232,7 +232,7 @@ int sr_http_start(struct sr_http *http, struct sr_http_exchange *exchange, struc
 {
     sr_check(exchange->curl == NULL);
     clear(exchange);
-    exchange->cancelled = exchange->ignore_cancel ? NULL : http->options.cancelled;
+    exchange->canceled = exchange->ignore_cancel ? NULL : http->options.canceled;
     /* Connecting has a limit of its own. */
     sr_stall_detector_init(&exchange->stall_detector,
                            sr_clock_monotonic_ns() + http->options.connect_timeout_ms * MS_NS,
@@ -245,7 +245,7 @@ int sr_http_start(struct sr_http *http, struct sr_http_exchange *exchange, struc
         curl_easy_setopt(curl, CURLOPT_URL, exchange->url) != CURLE_OK ||
         curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)exchange->timeout_ms) != CURLE_OK) {
         curl_easy_cleanup(curl);
-        return sr_err_set(err, SR_INVALID, "libcurl does not take an address, CA file or proxy");
+        return sr_err_set(err, SR_INVALID, "libcurl rejected the address, CA file, or proxy");
     }
     sr_check(curl_multi_add_handle(http->multi, curl) == CURLM_OK);
     exchange->curl = curl;
@@ -253,7 +253,7 @@ int sr_http_start(struct sr_http *http, struct sr_http_exchange *exchange, struc
     return SR_OK;
 }
 
-/* ---- Going on ---- */
+/* ---- Progress ---- */
 
 static void detach(struct sr_http *http, struct sr_http_exchange *exchange)
 {
@@ -263,7 +263,7 @@ static void detach(struct sr_http *http, struct sr_http_exchange *exchange)
     http->running--;
 }
 
-/* How many have finished. */
+/* Completes finished exchanges and returns their number. */
 static unsigned collect_finished(struct sr_http *http)
 {
     unsigned count = 0;
@@ -272,7 +272,7 @@ static unsigned collect_finished(struct sr_http *http)
          message = curl_multi_info_read(http->multi, &left)) {
         if (message->msg == CURLMSG_DONE) {
             struct sr_http_exchange *exchange = NULL;
-            CURLcode result = message->data.result; /* gone with the handle */
+            CURLcode result = message->data.result; /* freed with the handle */
             curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&exchange);
             detach(http, exchange);
             if (exchange->stall_reason != NULL) {

@@ -18,7 +18,7 @@
 #include "storage/target/stall_detector.h"
 #include "storage/target/target.h"
 
-/* The largest answer that is kept in memory: a list of 1,000 objects, or an error. */
+/* The largest response that is buffered in memory: a list of 1,000 objects, or an error. */
 #define SR_HTTP_RESPONSE_BYTES_MAX ((size_t)8 * 1024 * 1024)
 #define SR_HTTP_VALUE_MAX          256
 
@@ -29,15 +29,15 @@ struct sr_http_options {
     const char *region;
     const char *ca_file;
     const char *proxy;
-    bool plain; /* http:// is fine */
+    bool plain; /* http:// is allowed */
     unsigned connect_timeout_ms;
     unsigned stall_timeout_ms;
-    const atomic_bool *cancelled;
+    const atomic_bool *canceled;
 };
 
-/* The parts of an answer that we use; "" and 0 when they were missing. */
+/* The response fields that are used; "" or 0 if absent. */
 struct sr_http_response {
-    long status; /* 0: none came */
+    long status; /* 0: no response */
     bool has_length;
     uint64_t length; /* Content-Length */
     uint64_t range_begin, range_total;
@@ -49,7 +49,7 @@ struct sr_http_response {
     char etag[SR_HTTP_VALUE_MAX];
     char version[SR_HTTP_VALUE_MAX];
     char region[64];
-    struct sr_buf body; /* of an error, or when there is no take function */
+    struct sr_buf body; /* of an error, or if there is no on_data callback */
 };
 
 struct sr_http_exchange {
@@ -62,10 +62,10 @@ struct sr_http_exchange {
     size_t body_size;
     uint64_t bytes_per_second; /* of a body, either way; 0: no limit */
     unsigned timeout_ms;       /* for all of it; 0: none */
-    bool ignore_cancel;        /* goes on when options.cancelled is set */
-    bool is_long_running;      /* the answer may take minutes (stall_detector.h) */
-    /* Receives the body of a successful answer piece by piece; NULL: it goes into answer.body. Any
-     * result but SR_OK ends the exchange and is stored in data_status. */
+    bool ignore_cancel;        /* continues when options.canceled is set */
+    bool is_long_running;      /* the response may take minutes (stall_detector.h) */
+    /* Receives the body of a successful response in chunks; if NULL, it goes to response.body. Any
+     * result but SR_OK aborts the exchange and is stored in data_status. */
     int (*on_data)(void *arg, const struct sr_http_response *response, const void *data,
                    size_t size);
     void *data_arg;
@@ -75,15 +75,15 @@ struct sr_http_exchange {
     bool done;
     int data_status;
     CURLcode result;
-    char reason[CURL_ERROR_SIZE]; /* libcurl's sentence when result is not CURLE_OK */
+    char reason[CURL_ERROR_SIZE]; /* libcurl's message if result is not CURLE_OK */
     struct sr_http_response response;
     uint64_t sent_bytes;
     uint64_t received_bytes;
 
-    /* ---- Own ---- */
+    /* ---- Private ---- */
     CURL *curl;
     size_t body_offset;
-    const atomic_bool *cancelled;
+    const atomic_bool *canceled;
     struct sr_stall_detector stall_detector;
     const char *stall_reason; /* why we stopped waiting; NULL: we did not */
     bool response_too_large;
@@ -91,11 +91,11 @@ struct sr_http_exchange {
 
 struct sr_http;
 
-/* SR_NETWORK when libcurl does not start, SR_INVALID when it cannot sign. */
+/* Errors: SR_NETWORK if libcurl fails to initialize, SR_INVALID if it cannot sign. */
 int sr_http_new(const struct sr_http_options *options, struct sr_http **ret, struct sr_err *err);
 void sr_http_free(struct sr_http *http); /* nothing may be running; NULL is fine */
-/* Start @exchange. Zero-initialise it before its first use; later starts clear the old results.
- * SR_INVALID: libcurl refuses an option (a CA file, a proxy). */
+/* Starts @exchange. Zero-initialize it before its first use; later starts clear the old results.
+ * SR_INVALID: libcurl rejected an option, such as the CA file or proxy. */
 int sr_http_start(struct sr_http *http, struct sr_http_exchange *exchange, struct sr_err *err);
 /* Continue all running exchanges. Wait at most @wait_ms until one of them can continue. */
 void sr_http_step(struct sr_http *http, unsigned wait_ms);

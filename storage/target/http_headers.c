@@ -34,7 +34,7 @@ static bool match_header(const char *line, size_t line_size, const char *name, c
     return true;
 }
 
-/* Read the number at *text, and move *text behind it. False: there is none. */
+/* Parses the number at *text and advances past it. Returns false if there is none. */
 static bool parse_number(const char **text, uint64_t *ret)
 {
     char *end = NULL;
@@ -103,7 +103,7 @@ static void parse_header(struct sr_http_response *response, const char *line, si
             response->range_total = number;
         }
     } else if (match_header(line, size, "retry-after", value, sizeof(value))) {
-        /* A date: our own patience will do. */
+        /* If it is a date, use the normal backoff. */
         bool is_number = parse_number(&text, &number) && number <= UINT_MAX;
         response->retry_after_s = is_number ? (unsigned)number : 0;
     } else if (match_header(line, size, "date", value, sizeof(value))) {
@@ -118,7 +118,7 @@ static void parse_header(struct sr_http_response *response, const char *line, si
     }
 }
 
-/* A new status line begins a new answer; the one before was 100 Continue. */
+/* Also called for each new status line, because the previous response was 100 Continue. */
 void sr_http_response_clear(struct sr_http_response *response)
 {
     struct sr_buf body = response->body;
@@ -127,7 +127,7 @@ void sr_http_response_clear(struct sr_http_response *response)
     response->body = body;
 }
 
-/* "HTTP/1.1 200 OK"; @line does not end with a 0. 0: that is none. */
+/* Parses the status from "HTTP/1.1 200 OK", which is not NUL-terminated. Returns 0 if invalid. */
 static long status_of(const char *line, size_t size)
 {
     const char *space = memchr(line, ' ', size);

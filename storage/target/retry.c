@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides what a failure means. It looks at libcurl's result first, then at S3's error code, and
- * last at the HTTP status, because the more precise one should win.
+ * Classifies failures by the most specific information available: libcurl's result, then S3's error
+ * code, then the HTTP status.
  */
 #include "storage/target/retry.h"
 
@@ -22,7 +22,7 @@ struct sr_retry_decision sr_retry_transport(CURLcode result)
     case CURLE_SSL_ISSUER_ERROR:
     case CURLE_SSL_PINNEDPUBKEYNOTMATCH:
         return (struct sr_retry_decision){.status = SR_REJECTED,
-                                          .hint = "is ca_file the CA of that server?"};
+                                          .hint = "check that ca_file has the server's CA"};
     case CURLE_SSL_CACERT_BADFILE:
     case CURLE_URL_MALFORMAT:
     case CURLE_UNSUPPORTED_PROTOCOL:
@@ -31,7 +31,7 @@ struct sr_retry_decision sr_retry_transport(CURLcode result)
         return (struct sr_retry_decision){.status = SR_INVALID};
     case CURLE_WEIRD_SERVER_REPLY:
         return (struct sr_retry_decision){.status = SR_FORMAT};
-    default: /* sockets, names, handshakes, answers that end early */
+    default: /* socket, DNS, and handshake errors, and truncated responses */
         return (struct sr_retry_decision){.status = SR_NETWORK, .retry = true};
     }
 }
@@ -46,9 +46,9 @@ static const struct known_errors known_errors[] = {
     {"ExpiredTokenException", {SR_REJECTED, true, true, "the session token has expired"}},
     {"TokenRefreshRequired", {SR_REJECTED, true, true, "the session token has expired"}},
     {"InvalidToken", {SR_REJECTED, true, true, "the session token is not valid"}},
-    {"InvalidAccessKeyId", {SR_REJECTED, true, true, "the access key is not known there"}},
-    {"SignatureDoesNotMatch", {SR_REJECTED, true, true, "the secret key does not fit"}},
-    {"RequestTimeTooSkewed", {SR_REJECTED, false, false, "the clocks differ too much"}},
+    {"InvalidAccessKeyId", {SR_REJECTED, true, true, "the access key is unknown to the server"}},
+    {"SignatureDoesNotMatch", {SR_REJECTED, true, true, "the secret key is wrong"}},
+    {"RequestTimeTooSkewed", {SR_REJECTED, false, false, "the clock skew is too large"}},
     {"QuotaExceeded", {SR_NO_SPACE, false, false, NULL}},
     {"InsufficientStorage", {SR_NO_SPACE, false, false, NULL}},
     {"XMinioStorageFull", {SR_NO_SPACE, false, false, NULL}},
@@ -62,7 +62,8 @@ static const struct known_errors known_errors[] = {
     {"ConditionalRequestConflict", {SR_AGAIN, true, false, NULL}},
     {"InternalError", {SR_AGAIN, true, false, NULL}},
     {"PermanentRedirect", {SR_REJECTED, false, false, "the bucket is in another region"}},
-    {"AuthorizationHeaderMalformed", {SR_REJECTED, false, false, "is it the bucket's region?"}},
+    {"AuthorizationHeaderMalformed",
+     {SR_REJECTED, false, false, "check that region matches the bucket's region"}},
 };
 
 static struct sr_retry_decision classify_status(long http_status)
@@ -117,8 +118,7 @@ struct sr_retry_decision sr_retry_response(long http_status, const char *code)
             return known_errors[i].decision;
         }
     }
-    /* A successful status with an error in the body: S3 began to answer before it knew the result.
-     */
+    /* A success status with an error body: S3 started the response before it knew the result. */
     return classify_status(http_status >= 200 && http_status < 300 ? 500 : http_status);
 }
 
@@ -127,7 +127,7 @@ uint64_t sr_retry_wait_ms(unsigned attempt, unsigned retry_after_s, uint64_t ran
     if (retry_after_s != 0) {
         uint64_t wait_ms =
             (uint64_t)(retry_after_s < RETRY_AFTER_MAX ? retry_after_s : RETRY_AFTER_MAX) * 1000;
-        return wait_ms + random % FIRST_WAIT_MS; /* so that not all clients come back at once */
+        return wait_ms + random % FIRST_WAIT_MS; /* jitter */
     }
     uint64_t wait_ms = FIRST_WAIT_MS;
     for (unsigned i = 2; i < attempt && wait_ms < WAIT_MS_MAX; i++) {

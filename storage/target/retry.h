@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a failed S3 request means, whether to try it again, and when. Pure functions. Inside
- * storage/target only.
+ * Classifies failed S3 requests and computes retry delays. All functions are pure. Internal to
+ * storage/target.
  */
 #ifndef SR_STORAGE_TARGET_RETRY_H
 #define SR_STORAGE_TARGET_RETRY_H
@@ -16,17 +16,17 @@ struct sr_retry_decision {
     int status;       /* the final status if it is not tried again; SR_OK: it succeeded */
     bool retry;       /* another attempt may help */
     bool credentials; /* ... but only with other credentials */
-    const char *hint; /* a hint for people, to append to the error; NULL: none */
+    const char *hint; /* appended to the error; NULL: none */
 };
 
-/* Judge an exchange without an answer, or with an incomplete one. */
+/* Classifies an exchange with no response or an incomplete one. */
 struct sr_retry_decision sr_retry_transport(CURLcode result);
-/* Judge an answer. @code is S3's error code ("SlowDown"), "" when there was none. */
+/* Classifies a response. @code is S3's error code, such as "SlowDown", or "". */
 struct sr_retry_decision sr_retry_response(long http_status, const char *code);
 
-/* How long to wait before attempt @attempt (from 2). If the server sent @retry_after_s, it is that
- * (at most 60 s) and a little more. Otherwise it is 200 ms, doubled each time up to 20 s; @random
- * decides about one half of it. */
+/* Returns the delay before attempt @attempt (from 2). With @retry_after_s from the server, that is
+ * its value (at most 60 s) plus jitter. Otherwise it is 200 ms, doubled each time up to 20 s, half
+ * of which is jitter from @random. */
 uint64_t sr_retry_wait_ms(unsigned attempt, unsigned retry_after_s, uint64_t random);
 
 #endif

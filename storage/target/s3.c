@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opens and probes an S3 target. Opening checks every setting without any request, so that a
- * mistake is reported when the node starts. The probe asks the server about the bucket, its region
- * and its locks.
+ * Opens and probes an S3 target. Opening validates every setting without sending a request, so that
+ * mistakes are reported at startup. The probe checks the bucket, its region, and object lock.
  */
 #include "storage/target/s3.h"
 
@@ -33,9 +32,9 @@ static bool consists_of(const char *text, const char *allowed, size_t min, size_
     return size >= min && size <= max && strspn(text, allowed) == size;
 }
 
-/* Whether @text can be one part of a path, which is encoded later. Ceph has "TENANT:BUCKET", and
- * Swift allows nearly anything. But nobody has control characters, and "." and ".." have a meaning
- * of their own. */
+/* Returns whether @text is a valid path component before encoding. Ceph uses "TENANT:BUCKET", and
+ * Swift allows almost anything, so only control characters, backslashes, "." and ".." are
+ * rejected. */
 static bool is_path_component(const char *text, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
@@ -67,12 +66,12 @@ static int parse_url(struct sr_s3 *s3, const char *url, struct sr_err *err)
     }
     memcpy(s3->bucket, bucket, size);
     if (!is_path_component(bucket, size) || strcspn(s3->bucket, "?#") != size) {
-        return sr_err_set(err, SR_INVALID, "that is no name of a bucket");
+        return sr_err_set(err, SR_INVALID, "invalid bucket name");
     }
     if (s3->virtual_host && !consists_of(s3->bucket, LOWER_AND_DIGITS "-", 3, 63)) {
         return sr_err_set(err, SR_INVALID,
-                          "with virtual_host the bucket is part of a host's name, and no "
-                          "certificate fits one with a dot: 3 to 63 of a-z, 0-9 and \"-\"");
+                          "with virtual_host, the bucket is part of the host name, and no "
+                          "certificate matches one with a dot: use 3 to 63 of a-z, 0-9, and \"-\"");
     }
     const char *prefix = bucket + size + strspn(bucket + size, "/");
     size = strlen(prefix);
@@ -88,15 +87,14 @@ static int parse_url(struct sr_s3 *s3, const char *url, struct sr_err *err)
     memcpy(s3->prefix, prefix, size);
     if (!is_prefix(s3->prefix)) {
         return sr_err_set(err, SR_INVALID,
-                          "a prefix is names with \"/\" between them, none of them empty, \".\" or "
-                          "\"..\"");
+                          "invalid prefix: its components must not be empty, \".\", or \"..\"");
     }
     s3->prefix[size] = '/';
     return SR_OK;
 }
 
-/* Whether @host, which may have a port, is a loopback address. A name that only begins like an
- * address is a name. */
+/* Returns whether @host, with an optional port, is a loopback address. A host name that merely
+ * starts like one is not. */
 static bool is_loopback(const char *host)
 {
     char address[64];
@@ -122,26 +120,27 @@ static int parse_endpoint(struct sr_s3 *s3, const char *endpoint, bool *ret_plai
     }
     *ret_plain = strncmp(endpoint, "http://", 7) == 0;
     if (!*ret_plain && strncmp(endpoint, "https://", 8) != 0) {
-        return sr_err_set(err, SR_INVALID, "endpoint is https://HOST or https://HOST:PORT");
+        return sr_err_set(err, SR_INVALID, "endpoint must be https://HOST or https://HOST:PORT");
     }
     const char *host = endpoint + (*ret_plain ? 7 : 8);
     size_t size = strlen(host);
     size -= size > 0 && host[size - 1] == '/';
     if (size == 0 || size > 255 || strcspn(host, "/?#@ ") < size) {
-        return sr_err_set(err, SR_INVALID, "endpoint is https://HOST or https://HOST:PORT");
+        return sr_err_set(err, SR_INVALID, "endpoint must be https://HOST or https://HOST:PORT");
     }
     if (*ret_plain && !is_loopback(host)) {
-        return sr_err_set(err, SR_REJECTED, "endpoint without TLS: only a loopback address");
+        return sr_err_set(err, SR_REJECTED, "an endpoint without TLS must be a loopback address");
     }
     if (*ret_plain && s3->proxy != NULL) {
-        return sr_err_set(err, SR_REJECTED, "endpoint without TLS: not through a proxy");
+        return sr_err_set(err, SR_REJECTED,
+                          "an endpoint without TLS cannot be used through a proxy");
     }
     snprintf(s3->origin, sizeof(s3->origin), "%s%s%s%.*s", *ret_plain ? "http://" : "https://",
              s3->virtual_host ? s3->bucket : "", s3->virtual_host ? "." : "", (int)size, host);
     return SR_OK;
 }
 
-/* No ACL that opens the objects to everybody. */
+/* Public ACLs are deliberately not accepted. */
 static bool is_acl(const char *text)
 {
     static const char *const known[] = {SR_S3_ACL, "bucket-owner-read", "private", SR_S3_ACL_NONE};
@@ -156,24 +155,26 @@ static bool is_acl(const char *text)
 static int check_texts(const struct sr_target_config *config, struct sr_err *err)
 {
     if (config->region != NULL && !consists_of(config->region, WORD, 1, 63)) {
-        return sr_err_set(err, SR_INVALID, "region: that is no name of a region");
+        return sr_err_set(err, SR_INVALID, "region: invalid name");
     }
     if (config->storage_class != NULL && !consists_of(config->storage_class, WORD, 1, 63)) {
-        return sr_err_set(err, SR_INVALID, "storage_class: that is no storage class");
+        return sr_err_set(err, SR_INVALID, "storage_class: invalid name");
     }
     if (config->acl != NULL && !is_acl(config->acl)) {
-        return sr_err_set(err, SR_INVALID,
-                          "acl: bucket-owner-full-control, bucket-owner-read, private or none");
+        return sr_err_set(
+            err, SR_INVALID,
+            "acl: must be bucket-owner-full-control, bucket-owner-read, private, or none");
     }
     if (config->sse_kms_key != NULL && (config->sse != SR_TARGET_SSE_KMS ||
                                         !consists_of(config->sse_kms_key, WORD ":/", 1, 2048))) {
-        return sr_err_set(err, SR_INVALID, "sse_kms_key: that is no key of KMS");
+        return sr_err_set(err, SR_INVALID, "sse_kms_key: invalid key, or sse is not KMS");
     }
     if (config->credentials_file != NULL && config->credentials_command != NULL) {
-        return sr_err_set(err, SR_INVALID, "credentials come from a file or from a command");
+        return sr_err_set(err, SR_INVALID,
+                          "credentials must come from a file or from a command, not both");
     }
     if (config->proxy != NULL && strchr(config->proxy, '@') != NULL) {
-        return sr_err_set(err, SR_INVALID, "proxy: no credentials in it");
+        return sr_err_set(err, SR_INVALID, "proxy: must contain no credentials");
     }
     return SR_OK;
 }
@@ -181,7 +182,7 @@ static int check_texts(const struct sr_target_config *config, struct sr_err *err
 static int check_numbers(const struct sr_target_config *config, struct sr_err *err)
 {
     if (config->upload_concurrency > SR_TARGET_UPLOAD_CONCURRENCY_MAX) {
-        return sr_err_set(err, SR_INVALID, "parts_parallel: at most %d",
+        return sr_err_set(err, SR_INVALID, "upload_concurrency: at most %d",
                           SR_TARGET_UPLOAD_CONCURRENCY_MAX);
     }
     if (config->part_bytes != 0 && (config->part_bytes < SR_TARGET_PART_BYTES_MIN ||
@@ -189,7 +190,7 @@ static int check_numbers(const struct sr_target_config *config, struct sr_err *e
         return sr_err_set(err, SR_INVALID, "part_bytes: between 5 and 64 MiB");
     }
     if (config->max_attempts > ATTEMPTS_MAX) {
-        return sr_err_set(err, SR_INVALID, "attempts: at most %d", ATTEMPTS_MAX);
+        return sr_err_set(err, SR_INVALID, "max_attempts: at most %d", ATTEMPTS_MAX);
     }
     return SR_OK;
 }
@@ -225,7 +226,7 @@ static void copy_settings(struct sr_s3 *s3, const struct sr_target_config *confi
 
 /* ---- Probe ---- */
 
-/* A server that does not support ?location answers with a list of objects instead. */
+/* A server that does not support ?location responds with a list of objects instead. */
 struct location {
     bool is_reported; /* "": the default region */
     char region[64];
@@ -256,7 +257,7 @@ static int on_lock(void *arg, const char *parent, const char *name, const char *
     return SR_OK;
 }
 
-/* Ask the bucket about @query and read the answer. */
+/* Sends @query to the bucket and parses the response. */
 static int query_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call, void *arg,
                         struct sr_err *err)
 {
@@ -279,10 +280,10 @@ static int check_location(struct sr_s3 *s3, const char *header, struct sr_err *e
         status = query_bucket(s3, "location=", on_location, &location, err);
     }
     if (status == SR_OK && !location.is_reported) {
-        status = sr_err_set(err, SR_REJECTED, "the answer is about something else");
+        status = sr_err_set(err, SR_REJECTED, "the response has no location");
     }
     if (status != SR_OK) {
-        sr_err_prefix(err, "residency: it does not say in which region the bucket is");
+        sr_err_prefix(err, "residency: failed to determine the bucket's region");
         return status;
     }
     if (location.region[0] != 0 && strcmp(location.region, s3->region) != 0) {
@@ -303,7 +304,7 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     snprintf(region, sizeof(region), "%s", request.exchange.response.region);
     sr_s3_request_close(&request);
     if (http_status == 404) {
-        return sr_err_set(err, SR_NOT_FOUND, "there is no such bucket");
+        return sr_err_set(err, SR_NOT_FOUND, "bucket not found");
     }
     if (status == SR_OK && s3->has_residency) {
         status = check_location(s3, region, err);
@@ -313,10 +314,11 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     }
     status = query_bucket(s3, "object-lock=", on_lock, &locks, err);
     if (status == SR_NOT_FOUND || (status == SR_OK && !locks)) {
-        return sr_err_set(err, SR_REJECTED,
-                          "a lock is configured, but the bucket was made without object lock");
+        return sr_err_set(
+            err, SR_REJECTED,
+            "object lock is configured, but the bucket was created without object lock");
     }
-    return status == SR_REJECTED ? SR_OK : status; /* we may lack the permission to ask */
+    return status == SR_REJECTED ? SR_OK : status; /* we may lack permission for this query */
 }
 
 /* ---- Open ---- */
@@ -384,7 +386,7 @@ int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **
                 config->connect_timeout_ms == 0 ? CONNECT_TIMEOUT_MS : config->connect_timeout_ms,
             .stall_timeout_ms =
                 config->stall_timeout_ms == 0 ? STALL_TIMEOUT_MS : config->stall_timeout_ms,
-            .cancelled = &s3->base.cancelled};
+            .canceled = &s3->base.canceled};
         status = sr_http_new(&options, &s3->http, err);
     }
     if (status != SR_OK) {

@@ -33,12 +33,12 @@ struct sr_s3 {
     bool virtual_host;
     struct sr_credentials *credentials; /* secret; empty before the first request */
     unsigned credentials_count;         /* how many different ones there have been */
-    uint64_t credentials_ns;            /* when they were last asked for */
+    uint64_t credentials_ns;            /* when they were last loaded */
     bool has_residency;                 /* the region of the bucket must be checked */
     /* Copies of the configuration; NULL where it has none. */
     char *region, *ca_file, *proxy, *credentials_file, *credentials_command, *profile;
     char *storage_class, *sse_kms_key, *acl;
-    bool acl_rejected; /* the server refused the default one */
+    bool acl_rejected; /* the server rejected the default ACL */
     enum sr_target_sse sse;
     enum sr_target_lock object_lock_mode;
     bool checksum_sha256;
@@ -66,14 +66,14 @@ char *sr_s3_address(const struct sr_s3 *s3, const char *name, const char *query)
 enum sr_s3_state { SR_S3_IDLE, SR_S3_RUNNING, SR_S3_WAITING, SR_S3_ENDED };
 
 struct sr_s3_request {
-    /* ---- Set by the caller; zero-initialise the rest ---- */
+    /* ---- Set by the caller; zero-initialize the rest ---- */
     enum sr_http_method method;
     char *address; /* now owned by the request */
     const void *body;
     size_t body_size;
-    bool best_effort;          /* one attempt of 3 s, even if the target is cancelled */
-    bool is_long_running;      /* the server assembles something large before it answers */
-    uint64_t bytes_per_second; /* of its body, or of the answer's */
+    bool best_effort;          /* one attempt of 3 s, even if the target is canceled */
+    bool is_long_running;      /* the server assembles a large object before it responds */
+    uint64_t bytes_per_second; /* of the request or response body */
     /* Called before each attempt, to add headers with sr_s3_header. NULL: none. */
     void (*prepare)(struct sr_s3_request *request);
     int (*on_data)(void *arg, const struct sr_http_response *response, const void *data,
@@ -85,13 +85,13 @@ struct sr_s3_request {
     struct sr_err err;
     struct sr_retry_decision decision;
 
-    /* ---- Own ---- */
+    /* ---- Private ---- */
     struct sr_s3 *s3;
     enum sr_s3_state state;
     unsigned attempt;           /* from 1; progress may set it back to 0 */
     unsigned credentials_count; /* of s3 when this attempt began */
     bool credentials_renewed;
-    bool has_digest; /* body_hash and body_md5 are there */
+    bool has_digest; /* body_hash and body_md5 are computed */
     uint64_t retry_at_ns;
     char body_hash[SR_S3_HASH_HEX];
     char body_md5[32];    /* base64 */
@@ -104,18 +104,16 @@ struct sr_s3_request {
 void sr_s3_header(struct sr_s3_request *request, const char *name, const char *value);
 /* Start @request. If that fails, its state is ENDED. */
 void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request);
-/* Continue a request: handle its answer, or start the next attempt. Returns how many milliseconds
- * the caller may wait before the next step. */
+/* Advances a request: handles its response, or starts the next attempt. Returns how many
+ * milliseconds the caller may wait before the next step. */
 unsigned sr_s3_request_step(struct sr_s3_request *request);
 /* Run @request to its end and return its status. */
 int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr_err *err);
 /* Stop @request if it runs, free what it holds, and wipe it. */
 void sr_s3_request_close(struct sr_s3_request *request);
-/* s3_error.c: write into request->err why it has failed. The text uses the verdict, @error and the
- * rest of the answer. */
+/* Formats the failure in request->err from the retry decision, @error, and the response. */
 void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *error);
-/* @head was refused, and an answer to HEAD has no body with a reason. Send a similar request whose
- * answer has one. */
+/* Gets the reason for a rejected HEAD, whose response has no body, by sending an equivalent GET. */
 void sr_s3_fetch_error_details(struct sr_s3_request *head);
 static inline struct sr_bytes sr_s3_response_body(const struct sr_s3_request *request)
 {
@@ -123,7 +121,7 @@ static inline struct sr_bytes sr_s3_response_body(const struct sr_s3_request *re
                              request->exchange.response.body.size};
 }
 
-/* ---- The parts of the target ---- */
+/* ---- Target operations ---- */
 
 int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
               sr_target_data_cb on_data, void *arg, struct sr_err *err);

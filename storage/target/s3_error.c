@@ -10,11 +10,11 @@
 #include "storage/target/s3.h"
 
 #define CLOCK_TEXT_MAX 96
-/* S3 accepts a difference of up to 15 minutes. A difference below this one is never the reason. */
+/* S3 accepts up to 15 minutes of clock skew. Skew below this threshold is never the cause. */
 #define SKEW_MS_MIN UINT64_C(240000)
 
-/* Different clocks cause many refusals, and not every server says so. @date_ms: from the answer; 0:
- * it had none. */
+/* Reports clock skew, which causes many rejections that servers do not explain. @date_ms is the
+ * response's date, or 0. */
 static void compare_clocks(uint64_t date_ms, char out[CLOCK_TEXT_MAX])
 {
     uint64_t now_ms = sr_clock_wall_ms();
@@ -46,14 +46,14 @@ void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *erro
     if (decision->status == SR_REJECTED) {
         compare_clocks(exchange->response.date_ms, clock);
     }
-    sr_err_set(&request->err, decision->status, "the server answers %ld%s%s%s%s%s%s%s%s",
+    sr_err_set(&request->err, decision->status, "the server returned %ld%s%s%s%s%s%s%s%s",
                exchange->response.status, error->code[0] != 0 ? " " : "", error->code, tries,
                decision->hint != NULL ? "; " : "", decision->hint != NULL ? decision->hint : "",
                region[0] != 0 && decision->status == SR_REJECTED ? "; its region is " : "",
                decision->status == SR_REJECTED ? region : "", clock);
 }
 
-/* ---- A refusal without a word ---- */
+/* ---- Rejected HEAD requests ---- */
 
 static void add_range(struct sr_s3_request *request)
 {

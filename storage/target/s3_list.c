@@ -24,7 +24,7 @@ struct entry {
 };
 
 struct page {
-    const char *const *containers; /* elements that are entries, NULL at the end */
+    const char *const *containers; /* element names that are entries; NULL-terminated */
     struct entry *entries;
     size_t count, capacity;
     struct entry current;
@@ -145,7 +145,7 @@ static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, 
         status = sr_s3_xml_read(sr_s3_response_body(&request), on_element, page, err);
     }
     if (status == SR_OK && page->truncated && page->next_key[0] == 0) {
-        status = sr_err_set(err, SR_FORMAT, "a list that does not say how it goes on");
+        status = sr_err_set(err, SR_FORMAT, "a truncated list has no continuation token");
     }
     sr_s3_request_close(&request);
     return status;
@@ -161,7 +161,7 @@ static const char *name_of(const struct sr_s3 *s3, const char *key)
                                                                                       : NULL;
 }
 
-/* A server that ignores prefixes lists more than we asked for. */
+/* Filters again, because some servers ignore the prefix. */
 static int emit_entries(const struct sr_s3 *s3, const struct page *page, const char *prefix,
                         sr_target_each_cb each, void *arg, struct sr_err *err)
 {
@@ -267,7 +267,7 @@ int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_
     unsigned pages = 0;
     do {
         status = ++pages < PAGES_MAX ? read_versions(s3, key_prefix, page, err)
-                                     : sr_err_set(err, SR_FORMAT, "the list does not end");
+                                     : sr_err_set(err, SR_FORMAT, "the list has too many pages");
         status = status == SR_OK ? emit_entries(s3, page, prefix, each, arg, err) : status;
     } while (status == SR_OK && page->truncated);
     page_clear(page);
@@ -311,7 +311,7 @@ static int abort_upload(struct sr_s3 *s3, const char *name, const char *upload, 
     sr_buf_close(&query);
     int status = sr_s3_request_run(s3, &request, err);
     sr_s3_request_close(&request);
-    return status == SR_NOT_FOUND ? SR_OK : status; /* it has ended by itself */
+    return status == SR_NOT_FOUND ? SR_OK : status; /* already completed or aborted */
 }
 
 static int clean_page(struct sr_s3 *s3, const struct page *page, uint64_t before_ms,

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads, describes and removes objects of S3. A download continues where its connection broke, and
- * an etag makes sure that it continues with the same object. Removing an object removes all its
- * versions.
+ * Gets, heads, and removes S3 objects. A download resumes after a broken connection, using the ETag
+ * to ensure that the object is unchanged. Removing an object removes all its versions.
  */
 #include <stdio.h>
 #include <string.h>
@@ -13,16 +12,16 @@
 
 /* ---- Get ---- */
 
-/* An attempt that brought at least this much resets the count of attempts. So a download cannot go
- * on for ever in tiny pieces. */
+/* An attempt that receives at least this much resets the attempt count. The minimum prevents
+ * endless retries with tiny progress. */
 #define PROGRESS_BYTES ((uint64_t)4096)
 
 struct download {
     struct sr_s3_request request;
     uint64_t next;                /* offset of the next byte */
     uint64_t end;                 /* 0: the end of the object, which is not known yet */
-    bool to_end;                  /* no size was asked for */
-    char etag[SR_HTTP_VALUE_MAX]; /* "": no answer yet */
+    bool to_end;                  /* no size was requested */
+    char etag[SR_HTTP_VALUE_MAX]; /* "": no response yet */
     sr_target_data_cb on_data;
     void *data_arg;
 };
@@ -46,23 +45,24 @@ static void prepare_download(struct sr_s3_request *request)
     }
 }
 
-/* With the first piece of an answer, check that it is what we asked for. */
+/* Checks, on the first chunk, that the response matches the request. */
 static int check_response(struct download *download, const struct sr_http_response *response)
 {
     struct sr_err *err = &download->request.err;
     bool ranged = response->status == 206;
     if (download->next != 0 && (!ranged || response->range_begin != download->next)) {
-        return sr_err_set(err, SR_FORMAT, "the server does not know ranges");
+        return sr_err_set(err, SR_FORMAT, "the server does not support range requests");
     }
     if (download->etag[0] != 0 && strcmp(download->etag, response->etag) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "it was replaced while it was read");
+        return sr_err_set(err, SR_CORRUPT, "the object was replaced during the read");
     }
     uint64_t total = ranged ? response->range_total : response->length;
     if (!ranged && !response->has_length) {
-        return sr_err_set(err, SR_FORMAT, "the server does not say how much comes");
+        return sr_err_set(err, SR_FORMAT, "the response has no Content-Length");
     }
     if (!download->to_end && download->end > total) {
-        return sr_err_set(err, SR_INVALID, "it has %llu bytes only", (unsigned long long)total);
+        return sr_err_set(err, SR_INVALID, "the object has only %llu bytes",
+                          (unsigned long long)total);
     }
     if (download->to_end) {
         download->end = total;
@@ -78,12 +78,13 @@ static int on_download(void *arg, const struct sr_http_response *response, const
     bool first = download->request.exchange.received_bytes == size;
     int status = first ? check_response(download, response) : SR_OK;
     if (status == SR_OK && size > download->end - download->next) {
-        status = sr_err_set(&download->request.err, SR_FORMAT, "more comes than was asked for");
+        status = sr_err_set(&download->request.err, SR_FORMAT,
+                            "the server sent more data than requested");
     }
     if (status == SR_OK) {
         download->next += size;
         if (download->request.exchange.received_bytes >= PROGRESS_BYTES) {
-            download->request.attempt = 0; /* it makes progress: count the attempts anew */
+            download->request.attempt = 0; /* progress resets the attempt count */
         }
         status = download->on_data(download->data_arg, data, size, &download->request.err);
     }
@@ -108,12 +109,12 @@ int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint6
     download->request.arg = download;
     int status = sr_s3_request_run(s3, &download->request, err);
     if (status == SR_EXISTS) {
-        status = sr_err_set(err, SR_CORRUPT, "it was replaced while it was read");
+        status = sr_err_set(err, SR_CORRUPT, "the object was replaced during the read");
     } else if (status == SR_OK && download->next < download->end) {
-        status = sr_err_set(err, SR_FORMAT, "less comes than was asked for");
+        status = sr_err_set(err, SR_FORMAT, "the server sent less data than requested");
     } else if (status == SR_INVALID && download->request.exchange.response.status == 416) {
-        status =
-            sr_err_set(err, SR_INVALID, "its end is before byte %llu", (unsigned long long)offset);
+        status = sr_err_set(err, SR_INVALID, "the object ends before byte %llu",
+                            (unsigned long long)offset);
     }
     sr_s3_request_close(&download->request);
     sr_free(download);
@@ -130,7 +131,7 @@ static int head(struct sr_s3 *s3, const char *name, struct sr_target_object *ret
     int status = sr_s3_request_run(s3, &request, err);
     const struct sr_http_response *response = &request.exchange.response;
     if (status == SR_OK && !response->has_length) {
-        status = sr_err_set(err, SR_FORMAT, "the server does not say how large it is");
+        status = sr_err_set(err, SR_FORMAT, "the response has no Content-Length");
     }
     if (status == SR_OK) {
         memset(ret, 0, sizeof(*ret));
@@ -198,7 +199,7 @@ int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
         return remove_unversioned(s3, name, err);
     }
     if (status == SR_REJECTED && object.retain_until_ms != 0) {
-        sr_err_prefix(err, "a lock holds it");
+        sr_err_prefix(err, "the object is locked");
     }
     return status;
 }

@@ -23,13 +23,14 @@ static bool is_etag(const char *etag)
     return size > 0 && etag[size] == 0 && size < sizeof(((struct sr_s3_sent *)NULL)->etag);
 }
 
-/* Remember the etag of @part, which has arrived. */
+/* Records the ETag of the uploaded @part. */
 static int record_etag(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *err)
 {
     struct sr_s3_sent *sent = &put->sent[part->number - 1];
     const char *etag = part->request.exchange.response.etag;
     if (!is_etag(etag)) {
-        return sr_err_set(err, SR_FORMAT, "part %u came without an etag", part->number);
+        return sr_err_set(err, SR_FORMAT, "the response for part %u has no valid ETag",
+                          part->number);
     }
     snprintf(sent->etag, sizeof(sent->etag), "%s", etag);
     snprintf(sent->sha256, sizeof(sent->sha256), "%s", part->request.body_sha256);
@@ -94,7 +95,7 @@ int sr_s3_parts_acquire(struct sr_s3_put *put, struct sr_s3_part **ret, struct s
     if (part->data == NULL) {
         part->data = sr_try_alloc(put->part_bytes);
         if (part->data == NULL) {
-            return sr_err_set(err, SR_LIMIT, "no memory for a part");
+            return sr_err_set(err, SR_LIMIT, "out of memory for a part buffer");
         }
     }
     part->used = true;
@@ -126,8 +127,7 @@ int sr_s3_parts_send(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_e
     char number[32];
     if (put->sent_count == SR_S3_PARTS_MAX) {
         return sr_err_set(err, SR_LIMIT,
-                          "%d parts of %zu bytes are the most that an object has: part_bytes must "
-                          "be larger",
+                          "an object has at most %d parts of %zu bytes: increase part_bytes",
                           SR_S3_PARTS_MAX, s3->part_bytes);
     }
     grow_sent(put);

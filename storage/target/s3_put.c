@@ -16,7 +16,7 @@
 
 #define DATE_MAX 32
 
-/* ---- What the object is to be ---- */
+/* ---- Object attributes ---- */
 
 static const char *lock_mode(const struct sr_s3_put *put)
 {
@@ -92,8 +92,10 @@ static int run_create_request(struct sr_s3_put *put, struct sr_s3_request *reque
         status = s3->acl_rejected ? SR_OK : status;
     }
     if (status == SR_OK && may_be_acl) {
-        sr_log(SR_LOG_WARN, "backup", "shipped without the right for the bucket's owner to read it",
-               "target=%s reason=\"%s\"", s3->base.title, cause.text);
+        sr_log(
+            SR_LOG_WARN, "backup",
+            "uploaded without the default ACL; the bucket owner may be unable to read the object",
+            "target=%s reason=\"%s\"", s3->base.title, cause.text);
     } else if (status != SR_OK && err != NULL) {
         *err = cause;
     }
@@ -138,11 +140,11 @@ static int begin_upload(struct sr_s3_put *put, struct sr_err *err)
         status = sr_s3_xml_read(sr_s3_response_body(&request), on_initiated, put, err);
     }
     if (status == SR_OK && put->upload[0] == 0) {
-        status = sr_err_set(err, SR_FORMAT, "an upload without an id");
+        status = sr_err_set(err, SR_FORMAT, "the response has no upload ID");
     }
     sr_s3_request_close(&request);
     if (status != SR_OK) {
-        sr_err_prefix(err, "begin an upload");
+        sr_err_prefix(err, "start a multipart upload");
     }
     return status;
 }
@@ -176,9 +178,9 @@ static struct sr_buf list_parts(const struct sr_s3_put *put)
     return out;
 }
 
-/* If the answer to an earlier attempt was lost, the next attempt finds no such upload. Then the
- * upload was probably completed, and the caller checks the object. With replace that check proves
- * nothing, because the old object has the same name. */
+/* If the response to an earlier attempt was lost, the retry finds no such upload. It was then
+ * probably completed, and the caller verifies the object. With replace, that proves nothing,
+ * because the old object has the same name. */
 static int complete_upload(struct sr_s3_put *put, struct sr_err *err)
 {
     struct sr_buf parts = list_parts(put);
@@ -189,9 +191,8 @@ static int complete_upload(struct sr_s3_put *put, struct sr_err *err)
                                     .body_size = parts.size};
     int status = sr_s3_request_run(put->s3, &request, err);
     if (status == SR_NOT_FOUND && request.attempt > 1) {
-        status = put->base.options.replace
-                     ? sr_err_set(err, SR_NETWORK, "it is not known whether it was completed")
-                     : SR_OK;
+        status = put->base.options.replace ? sr_err_set(err, SR_NETWORK, "the outcome is unknown")
+                                           : SR_OK;
     }
     if (status == SR_OK) {
         put->upload[0] = 0;
@@ -214,7 +215,7 @@ static void abort_upload(struct sr_s3_put *put, bool best_effort)
 /* @status: why the put ends. If the target could not be reached, do not wait for it again. */
 static void discard(struct sr_s3_put *put, int status)
 {
-    bool best_effort = atomic_load(&put->s3->base.cancelled) || status == SR_NETWORK ||
+    bool best_effort = atomic_load(&put->s3->base.canceled) || status == SR_NETWORK ||
                        status == SR_TIMEOUT || status == SR_CLOSED;
     sr_s3_parts_close(put);
     if (put->upload[0] != 0) {
@@ -274,8 +275,8 @@ int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, s
             size -= chunk;
         }
     }
-    if (status == SR_OK && atomic_load(&put->s3->base.cancelled)) {
-        status = sr_err_set(err, SR_CLOSED, "the node stops");
+    if (status == SR_OK && atomic_load(&put->s3->base.canceled)) {
+        status = sr_err_set(err, SR_CLOSED, "the node is shutting down");
     }
     return status == SR_OK && put->sent_count > 0 ? sr_s3_parts_pump(put, err) : status;
 }
@@ -297,8 +298,7 @@ static int put_single_request(struct sr_s3_put *put, struct sr_err *err)
     return status;
 }
 
-/* Some servers (Ceph 16) ignore the lock that an upload asks for. Then the object is locked after
- * it has arrived. */
+/* Some servers (Ceph 16) ignore an upload's lock headers, so lock the object after the upload. */
 static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
 {
     char document[160], date[DATE_MAX];
@@ -314,35 +314,36 @@ static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
     int status = sr_s3_request_run(put->s3, &request, err);
     sr_s3_request_close(&request);
     if (status != SR_OK) {
-        sr_err_prefix(err, "it has arrived, but is not locked");
+        sr_err_prefix(err, "the object was uploaded, but is not locked");
     }
     return status;
 }
 
-/* A server that does not support locks may take the lock request for a new object, and replace
- * ours. So check the object again. */
+/* A server without object lock may treat the lock request as a put and overwrite the object, so
+ * verify it again. */
 static int verify_lock(struct sr_s3_put *put, uint64_t until_ms, struct sr_target_object *ret,
                        struct sr_err *err)
 {
     int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
     if (status == SR_OK && (ret->size != put->base.size || ret->retain_until_ms < until_ms)) {
-        status = sr_err_set(err, SR_REJECTED,
-                            "it has arrived, but is not locked: the server does not know how");
+        status = sr_err_set(
+            err, SR_REJECTED,
+            "the object was uploaded, but is not locked: the server does not support object lock");
     }
     return status;
 }
 
-/* Check what has arrived, and its lock. */
+/* Verifies the uploaded object's size and lock. */
 static int verify_object(struct sr_s3_put *put, struct sr_target_object *ret, struct sr_err *err)
 {
     uint64_t until_ms = put->base.options.retain_until_ms / 1000 * 1000;
     int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
     if (status == SR_OK && ret->size != put->base.size) {
-        status = sr_err_set(err, SR_CORRUPT, "%llu bytes have arrived of %llu",
+        status = sr_err_set(err, SR_CORRUPT, "size mismatch: %llu of %llu bytes stored",
                             (unsigned long long)ret->size, (unsigned long long)put->base.size);
     }
     if (status != SR_OK) {
-        sr_err_prefix(err, "look at what arrived");
+        sr_err_prefix(err, "verify the upload");
     } else if (ret->retain_until_ms < until_ms) {
         status = lock_afterwards(put, err);
         status = status == SR_OK ? verify_lock(put, until_ms, ret, err) : status;
@@ -350,8 +351,8 @@ static int verify_object(struct sr_s3_put *put, struct sr_target_object *ret, st
     return status;
 }
 
-/* The object has arrived, but not as it should have, so remove it. Keep it after a network error,
- * because it may be fine, and with replace, because it may be the old object. */
+/* Removes an object that failed verification. Keeps it after a network error, because it may be
+ * intact, and with replace, because it may be the old object. */
 static void remove_bad_object(struct sr_s3_put *put, int status)
 {
     bool is_known =

@@ -9,10 +9,10 @@
 
 #include "storage/target/s3.h"
 
-#define SR_S3_PARTS_MAX 10000 /* of one upload, says S3 */
+#define SR_S3_PARTS_MAX 10000 /* S3's limit per upload */
 
 struct sr_s3_part {
-    bool used; /* filled or under way */
+    bool used; /* being filled or uploaded */
     unsigned number;
     uint8_t *data; /* part_bytes, kept for the next one */
     size_t size;
@@ -30,7 +30,7 @@ struct sr_s3_put {
     size_t part_bytes;
     char upload[SR_S3_TEXT_MAX]; /* "": everything fits into one part so far */
     struct sr_s3_part parts[SR_TARGET_UPLOAD_CONCURRENCY_MAX + 1];
-    unsigned part_count; /* parts_parallel, and one that is being filled */
+    unsigned part_count; /* upload_concurrency, plus one being filled */
     struct sr_s3_part *filling;
     struct sr_s3_sent *sent; /* by number - 1 */
     unsigned sent_count, sent_capacity;

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One request to S3, with its retries.
+ * Runs one S3 request with retries, and explains its failure.
  *
- *   IDLE ──start──► RUNNING ──answer──► ENDED
- *                      ▲ └──worth another attempt──► WAITING
- *                      └───────────back-off──────────────┘
+ *    IDLE ──start──► RUNNING ──response──► ENDED
+ *                       ▲ └──retryable failure──► WAITING
+ *                       └──────────backoff───────────┘
  *
- * The body is hashed once. The hash is part of the signature, so the server refuses a body that
- * was changed on the way. Content-MD5 says the same again, because some servers require it for
- * locked objects.
+ * The body is hashed once. The hash is signed, so the server rejects a body that was altered in
+ * transit. Content-MD5 is also sent, because some servers require it for locked objects.
  */
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -124,7 +123,7 @@ static int load_credentials(struct sr_s3 *s3, struct sr_err *err)
                                            .command = s3->credentials_command,
                                            .region = s3->region,
                                            .proxy = s3->proxy,
-                                           .cancelled = &s3->base.cancelled};
+                                           .canceled = &s3->base.canceled};
     int status = sr_credentials_load(&source, fresh, err);
     s3->credentials_ns = sr_clock_monotonic_ns();
     if (status == SR_OK) {
@@ -154,7 +153,7 @@ static int ensure_credentials(struct sr_s3 *s3, struct sr_err *err)
     return SR_OK;
 }
 
-/* The server has refused the credentials of this attempt. Find out whether there are new ones. */
+/* Returns whether new credentials are available after the server rejected this attempt's. */
 static bool has_other_credentials(struct sr_s3_request *request)
 {
     struct sr_s3 *s3 = request->s3;
@@ -169,13 +168,13 @@ static void attempt(struct sr_s3_request *request)
 {
     struct sr_s3 *s3 = request->s3;
     struct sr_http_exchange *exchange = &request->exchange;
-    if (atomic_load(&s3->base.cancelled) && !request->best_effort) {
-        end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node stops"));
+    if (atomic_load(&s3->base.canceled) && !request->best_effort) {
+        end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node is shutting down"));
         return;
     }
     int status = ensure_credentials(s3, &request->err);
     if (status == SR_OK && !request->has_digest && !digest_body(request)) {
-        status = sr_err_set(&request->err, SR_CRYPTO, "no digest");
+        status = sr_err_set(&request->err, SR_CRYPTO, "failed to hash the request body");
     }
     if (status != SR_OK) {
         end_request(request, status);
@@ -215,7 +214,7 @@ void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request)
     attempt(request);
 }
 
-/* ---- What came of it ---- */
+/* ---- Results ---- */
 
 static struct sr_retry_decision classify_response(struct sr_s3_request *request,
                                                   struct sr_s3_error *error)
@@ -223,14 +222,14 @@ static struct sr_retry_decision classify_response(struct sr_s3_request *request,
     const struct sr_http_exchange *exchange = &request->exchange;
     memset(error, 0, sizeof(*error));
     if (exchange->response_too_large) {
-        return (struct sr_retry_decision){.status = SR_FORMAT, .hint = "the answer is too large"};
+        return (struct sr_retry_decision){.status = SR_FORMAT, .hint = "the response is too large"};
     }
     if (exchange->result != CURLE_OK) {
         return sr_retry_transport(exchange->result);
     }
     sr_s3_xml_error(sr_s3_response_body(request), error);
     struct sr_retry_decision decision = sr_retry_response(exchange->response.status, error->code);
-    /* An answer to HEAD has no body that could say what is wrong with the credentials. */
+    /* A HEAD response has no body that would identify a credentials error. */
     if (request->method == SR_HTTP_HEAD &&
         (exchange->response.status == 400 || exchange->response.status == 403)) {
         decision =
@@ -252,7 +251,7 @@ static bool schedule_retry(struct sr_s3_request *request)
         return false;
     }
     if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {
-        random = 0; /* then without a spread */
+        random = 0; /* no jitter */
     }
     uint64_t wait_ms =
         sr_retry_wait_ms(request->attempt + 1, request->exchange.response.retry_after_s, random);
@@ -269,12 +268,12 @@ static void finish_attempt(struct sr_s3_request *request)
     struct sr_s3_error error;
     request->s3->base.stats.sent_bytes += exchange->sent_bytes;
     request->s3->base.stats.received_bytes += exchange->received_bytes;
-    if (exchange->data_status != SR_OK) { /* the take function has set the error */
+    if (exchange->data_status != SR_OK) { /* on_data has set the error */
         end_request(request, exchange->data_status);
         return;
     }
     if (exchange->result == CURLE_ABORTED_BY_CALLBACK) {
-        end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node stops"));
+        end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node is shutting down"));
         return;
     }
     request->decision = classify_response(request, &error);
@@ -293,7 +292,7 @@ unsigned sr_s3_request_step(struct sr_s3_request *request)
     }
     if (request->state == SR_S3_WAITING) {
         uint64_t now_ns = sr_clock_monotonic_ns();
-        if (now_ns < request->retry_at_ns && !atomic_load(&request->s3->base.cancelled)) {
+        if (now_ns < request->retry_at_ns && !atomic_load(&request->s3->base.canceled)) {
             uint64_t left_ms = (request->retry_at_ns - now_ns) / MS_NS + 1;
             return left_ms < STEP_MS ? (unsigned)left_ms : STEP_MS;
         }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads S3's XML as a stream, with fixed limits for depth and text. A document type is refused,
- * because entities could make a small answer grow without bound.
+ * Parses S3's XML as a stream, with fixed limits on depth and text size. Document types are
+ * rejected, because entity expansion could make a small response grow without bound.
  */
 #include "storage/target/s3_xml.h"
 
@@ -39,7 +39,7 @@ static void on_start(void *arg, const XML_Char *name, const XML_Char **attribute
     struct state *state = arg;
     (void)attributes;
     if (state->depth == DEPTH_MAX || strlen(name) >= ELEMENT_MAX) {
-        stop(state, sr_err_set(state->err, SR_FORMAT, "an answer that is too deep"));
+        stop(state, sr_err_set(state->err, SR_FORMAT, "the XML response is nested too deeply"));
         return;
     }
     snprintf(state->names[state->depth++], ELEMENT_MAX, "%s", name);
@@ -66,7 +66,8 @@ static void on_text(void *arg, const XML_Char *text, int size)
 {
     struct state *state = arg;
     if ((size_t)size >= sizeof(state->text) - state->text_size) {
-        stop(state, sr_err_set(state->err, SR_FORMAT, "an answer with a text that is too long"));
+        stop(state,
+             sr_err_set(state->err, SR_FORMAT, "the XML response has a text that is too long"));
         return;
     }
     memcpy(state->text + state->text_size, text, (size_t)size);
@@ -82,14 +83,14 @@ static void on_doctype(void *arg, const XML_Char *name, const XML_Char *system,
     (void)system;
     (void)public;
     (void)has_internal_subset;
-    stop(state, sr_err_set(state->err, SR_FORMAT, "an answer with a document type"));
+    stop(state, sr_err_set(state->err, SR_FORMAT, "the XML response has a document type"));
 }
 
 int sr_s3_xml_read(struct sr_bytes document, sr_s3_element_cb call, void *arg, struct sr_err *err)
 {
     struct state *state = sr_zalloc(sizeof(*state));
     while (document.size > 0 && strchr(" \t\r\n", document.data[0]) != NULL &&
-           document.data[0] != 0) { /* blanks that S3 sends while it works */
+           document.data[0] != 0) { /* keepalive whitespace from S3 */
         document.data++;
         document.size--;
     }
@@ -99,7 +100,7 @@ int sr_s3_xml_read(struct sr_bytes document, sr_s3_element_cb call, void *arg, s
     state->err = err;
     int status = SR_OK;
     if (state->parser == NULL || document.size > INT32_MAX) {
-        status = sr_err_set(err, SR_LIMIT, "no memory to read an answer");
+        status = sr_err_set(err, SR_LIMIT, "out of memory for parsing the response");
     } else {
         XML_SetUserData(state->parser, state);
         XML_SetElementHandler(state->parser, on_start, on_end);
@@ -109,7 +110,7 @@ int sr_s3_xml_read(struct sr_bytes document, sr_s3_element_cb call, void *arg, s
             XML_Parse(state->parser, (const char *)document.data, (int)document.size, 1);
         status = state->status;
         if (status == SR_OK && good != XML_STATUS_OK) {
-            status = sr_err_set(err, SR_FORMAT, "an answer that is not XML: %s",
+            status = sr_err_set(err, SR_FORMAT, "the response is not XML: %s",
                                 XML_ErrorString(XML_GetErrorCode(state->parser)));
         }
     }
@@ -147,8 +148,8 @@ static int on_error_element(void *arg, const char *parent, const char *name, con
 void sr_s3_xml_error(struct sr_bytes document, struct sr_s3_error *ret)
 {
     memset(ret, 0, sizeof(*ret));
-    /* Use what was read before an error: S3 repeats the whole request, of any length, behind the
-     * code. An error page of a proxy has no such elements. */
+    /* Keep what was parsed before an error, because S3 may echo the entire request after the code.
+     * A proxy's error page has no such elements. */
     if (document.size > 0) {
         (void)sr_s3_xml_read(document, on_error_element, ret, NULL);
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the XML answers of S3 with libexpat. Inside storage/target only.
+ * Parses S3's XML responses with libexpat. Internal to storage/target.
  */
 #ifndef SR_STORAGE_TARGET_S3_XML_H
 #define SR_STORAGE_TARGET_S3_XML_H
@@ -26,7 +26,7 @@ int sr_s3_xml_read(struct sr_bytes document, sr_s3_element_cb call, void *arg, s
  * and "-". The message is left out, because a server may repeat in it what we sent. */
 struct sr_s3_error {
     char code[64];
-    char region[64]; /* where to ask instead */
+    char region[64]; /* the bucket's actual region */
 };
 void sr_s3_xml_error(struct sr_bytes document, struct sr_s3_error *ret);
 

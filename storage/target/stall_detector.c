@@ -37,14 +37,14 @@ const char *sr_stall_detector_check(struct sr_stall_detector *detector, uint64_t
     }
     if (now_ns > detector->last_progress_ns &&
         now_ns - detector->last_progress_ns >= detector->stall_ns) {
-        return "nothing has moved for too long";
+        return "the transfer stalled";
     }
     if (now_ns <= detector->window_start_ns ||
         now_ns - detector->window_start_ns < detector->window_ns) {
         return NULL;
     }
     if (bytes < detector->window_start_bytes + detector->window_bytes) {
-        return "it only trickles";
+        return "the transfer is too slow";
     }
     detector->window_start_ns = now_ns;
     detector->window_start_bytes = bytes;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The front of all targets. It checks the arguments of each call, passes the call to the kind of
- * target, and puts the target's name and the operation in front of an error.
+ * Implements the interface common to all targets: validates arguments, dispatches to the kind of
+ * target, and prefixes errors with the target and operation.
  */
 #include "storage/target/target.h"
 
@@ -48,7 +48,7 @@ static int check_name(const char *name, struct sr_err *err)
     if (sr_target_name_is_valid(name)) {
         return SR_OK;
     }
-    return sr_err_set(err, SR_INVALID, "that is no name of an object");
+    return sr_err_set(err, SR_INVALID, "invalid object name");
 }
 
 /* ---- Open ---- */
@@ -60,14 +60,15 @@ static int check_residency(const struct sr_target_config *config, struct sr_err 
     }
     if (config->region == NULL) {
         return sr_err_set(err, SR_REJECTED,
-                          "residency is configured, but not the region of this target");
+                          "allowed_regions is set, but this target has no region");
     }
     for (size_t i = 0; i < config->allowed_regions_count; i++) {
         if (strcmp(config->allowed_regions[i], config->region) == 0) {
             return SR_OK;
         }
     }
-    return sr_err_set(err, SR_REJECTED, "the data must not lie in region %s", config->region);
+    return sr_err_set(err, SR_REJECTED, "residency: region %s is not in allowed_regions",
+                      config->region);
 }
 
 static int open_by_scheme(const struct sr_target_config *config, struct sr_target **ret,
@@ -133,7 +134,7 @@ const char *sr_target_region(const struct sr_target *target)
 
 void sr_target_cancel(struct sr_target *target)
 {
-    atomic_store(&target->cancelled, true);
+    atomic_store(&target->canceled, true);
     target->kind->wake(target);
 }
 
@@ -158,14 +159,15 @@ int sr_target_put_begin(struct sr_target *target, const char *name,
     sr_check(!target->putting);
     int status = check_name(name, err);
     if (status == SR_OK && options->retain_until_ms != 0 && !target->can_lock) {
-        status = sr_err_set(err, SR_INVALID, "a lock is asked for, but no mode is configured");
+        status = sr_err_set(err, SR_INVALID,
+                            "object lock was requested, but no lock mode is configured");
     }
     if (status == SR_OK && !options->replace) {
         struct sr_target_object existing;
         status = target->kind->head(target, name, &existing, err);
         status = status == SR_NOT_FOUND ? SR_OK
-                 : status == SR_OK ? sr_err_set(err, SR_EXISTS, "there is an object of that name")
-                                   : status;
+                 : status == SR_OK      ? sr_err_set(err, SR_EXISTS, "the object already exists")
+                                        : status;
     }
     if (status == SR_OK) {
         status = target->kind->put_begin(target, name, options, ret, err);
@@ -358,12 +360,12 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
 /* Put, read back, remove. It is fine if the object may not be removed, or not yet. */
 static int probe_by_writing(struct sr_target *target, struct sr_err *err)
 {
-    static const char content[] = "Strongroom asks whether it may write here.\n";
+    static const char content[] = "Strongroom write probe.\n";
     const struct sr_target_put_options options = {.replace = true};
     char name[64];
     uint64_t random = 0;
     if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {
-        return sr_err_set(err, SR_CRYPTO, "%s: no random number", target->title);
+        return sr_err_set(err, SR_CRYPTO, "%s: failed to get random bytes", target->title);
     }
     snprintf(name, sizeof(name), "probe-%016llx", (unsigned long long)random);
     int status = sr_target_put_bytes(target, name, content, sizeof(content), &options, err);
@@ -374,8 +376,8 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
     size_t size = 0;
     status = sr_target_get_bytes(target, name, 4096, &data, &size, err);
     if (status == SR_OK && (size != sizeof(content) || memcmp(data, content, size) != 0)) {
-        status =
-            sr_err_set(err, SR_CORRUPT, "%s: %s reads back as something else", target->title, name);
+        status = sr_err_set(err, SR_CORRUPT, "%s: %s was read back with different content",
+                            target->title, name);
     }
     sr_free(data);
     struct sr_err cause = {0};

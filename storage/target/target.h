@@ -1,31 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A place outside the cluster that keeps backups: an S3 bucket or a directory.
+ * Defines backup targets: storage outside the cluster, in an S3 bucket or a directory.
  *
- *   s3://BUCKET/PREFIX   libcurl, TLS, SigV4
- *   file:///DIR          mounted storage
+ *    s3://BUCKET/PREFIX   libcurl, TLS, SigV4
+ *    file:///DIR          mounted storage
  *
- * An object appears under its name only when it is complete. All calls block, for as long as the
- * timeouts of the configuration allow, so make them on a worker thread. Use a target on one thread
- * at a time; only sr_target_cancel and sr_target_moved_bytes may come from another. The process
- * must ignore SIGPIPE, because a server may hang up during a write.
+ * An object appears under its name only when it is complete. All calls block for up to the
+ * configured timeouts, so make them on a worker thread. A target is not thread-safe, except for
+ * sr_target_cancel and sr_target_moved_bytes. The process must ignore SIGPIPE, because a server may
+ * disconnect during a write.
  *
- * An error is a sentence that begins with the target and the operation ("s3://b/p: put a/b.sra:
- * ..."). It never shows credentials. The statuses mean:
+ * Errors start with the target and the operation ("s3://b/p: put a/b.sra: ..."), and never contain
+ * credentials. The statuses mean:
  *
- *   SR_NETWORK    the target was not reached, or the connection broke; retries did not help
- *   SR_TIMEOUT    the target was reached, but nothing moved
- *   SR_AGAIN      the server was overloaded or failed (5xx, 429); retries did not help
- *   SR_REJECTED    credentials, permissions, a lock or a residency rule: a person has to act
- *   SR_NOT_FOUND  no such object, bucket, directory or credentials file
- *   SR_EXISTS     an object of that name exists
- *   SR_NO_SPACE   the target is full, or a quota is used up
- *   SR_CORRUPT    what arrived is not what was sent
- *   SR_IO         the file system of a file:// target failed; the node's own disk may be fine
- *   SR_INVALID    the configuration or a name is invalid
- *   SR_LIMIT      the object is larger than the target accepts
- *   SR_FORMAT     the server's answer is not S3
- *   SR_CLOSED     sr_target_cancel was called
+ *    SR_NETWORK    the target was unreachable, or the connection broke; retries did not help
+ *    SR_TIMEOUT    the target was reached, but the transfer stalled
+ *    SR_AGAIN      the server was overloaded or failed (5xx, 429); retries did not help
+ *    SR_REJECTED   credentials, permissions, a lock, or a residency rule: an operator must act
+ *    SR_NOT_FOUND  no such object, bucket, directory, or credentials file
+ *    SR_EXISTS     the object already exists
+ *    SR_NO_SPACE   the target is full, or a quota is exhausted
+ *    SR_CORRUPT    the stored data differs from what was sent
+ *    SR_IO         the file system of a file:// target failed; the node's own disk may be fine
+ *    SR_INVALID    the configuration or a name is invalid
+ *    SR_LIMIT      the object is larger than the target accepts
+ *    SR_FORMAT     the server's response is not valid S3
+ *    SR_CLOSED     sr_target_cancel was called
  */
 #ifndef SR_STORAGE_TARGET_TARGET_H
 #define SR_STORAGE_TARGET_TARGET_H
@@ -46,8 +46,8 @@
 #define SR_TARGET_PART_BYTES_MAX         ((uint64_t)64 * 1024 * 1024)
 #define SR_TARGET_UPLOAD_CONCURRENCY_MAX 8
 
-/* The folder of objects whose unfinished files sr_target_clean can tell from others in a directory.
- */
+/* In a directory target, sr_target_clean distinguishes unfinished files of objects under this
+ * prefix from all others. */
 #define SR_TARGET_KEYS_PREFIX "subjects/"
 
 /* ---- Configuration ---- */
@@ -55,16 +55,15 @@
 enum sr_target_lock { SR_TARGET_LOCK_NONE, SR_TARGET_LOCK_GOVERNANCE, SR_TARGET_LOCK_COMPLIANCE };
 enum sr_target_sse { SR_TARGET_SSE_NONE, SR_TARGET_SSE_AES256, SR_TARGET_SSE_KMS };
 
-/* sr_target_open copies everything. Zero or NULL selects the default of a field; only url is
- * mandatory. A file:// target refuses the S3 fields, and an S3 target refuses combinations that
- * make no sense. */
+/* sr_target_open copies everything. Zero or NULL selects a field's default; only url is required. A
+ * file:// target rejects the S3 fields, and an S3 target rejects invalid combinations. */
 struct sr_target_config {
     const char *url;
     /* Where the data is stored. S3: requests are signed for this region; default us-east-1.
      * file://: whatever the operator enters. */
     const char *region;
-    /* Residency. If this list is not empty, open refuses a target whose region is not in it, and
-     * probe refuses a bucket that is really in another region. */
+    /* Data residency. If this list is not empty, open rejects a target whose region is not in it,
+     * and probe rejects a bucket that is actually in another region. */
     const char *const *allowed_regions;
     size_t allowed_regions_count;
     uint64_t bytes_per_second; /* for uploads, and for downloads; 0: no limit */
@@ -86,20 +85,19 @@ struct sr_target_config {
     const char *acl;
     enum sr_target_sse sse;
     const char *sse_kms_key;              /* with SR_TARGET_SSE_KMS; NULL: the bucket's own */
-    enum sr_target_lock object_lock_mode; /* mode of the lock that sr_target_put_options asks for */
+    enum sr_target_lock object_lock_mode; /* for puts that set retain_until_ms */
     bool checksum_sha256;        /* also send x-amz-checksum-sha256, which the target then stores */
     const char *proxy;           /* http://, https:// or socks5h://HOST:PORT */
     const char *ca_file;         /* PEM; default: the system's */
     unsigned upload_concurrency; /* default 3 */
     uint64_t part_bytes;         /* default 8 MiB; 10,000 of them are the largest object */
     unsigned connect_timeout_ms; /* default 10000 */
-    unsigned stall_timeout_ms;   /* the longest time in which nothing moves; default 30000 */
-    unsigned max_attempts;       /* of each request; default 6, with a back-off from 200 ms to 20 s
-                                  * or as long as Retry-After says (at most 60 s) */
+    unsigned stall_timeout_ms;   /* the longest time without progress; default 30000 */
+    unsigned max_attempts;       /* per request; default 6 (see sr_retry_wait_ms for the backoff) */
 };
 
-/* The settings of @config for another place, @url, where nothing is locked or stored cold. A
- * directory takes only those that it knows. */
+/* Returns the settings of @config for another location, @url, without object lock or a storage
+ * class. A directory gets only the settings that apply to it. */
 static inline struct sr_target_config sr_target_config_for_url(struct sr_target_config config,
                                                                const char *url)
 {
@@ -118,8 +116,8 @@ static inline struct sr_target_config sr_target_config_for_url(struct sr_target_
 
 struct sr_target;
 
-/* Check @config, residency included, and prepare the target. This neither connects nor looks
- * whether the target exists. SR_INVALID, SR_REJECTED (residency). */
+/* Validates @config, including residency, and creates the target. Does not connect or check that
+ * the target exists. Errors: SR_INVALID, SR_REJECTED (residency). */
 int sr_target_open(const struct sr_target_config *config, struct sr_target **ret,
                    struct sr_err *err);
 /* Close the target. No put may be open. NULL is fine. */
@@ -157,7 +155,7 @@ int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err);
 struct sr_target_object {
     char name[SR_TARGET_NAME_MAX];
     uint64_t size;
-    uint64_t modified_ms;     /* by the target's clock; 0 when it does not say */
+    uint64_t modified_ms;     /* by the target's clock; 0 if not reported */
     uint64_t retain_until_ms; /* head only: locked until then; 0: not locked */
 };
 
@@ -181,10 +179,9 @@ int sr_target_put_begin(struct sr_target *target, const char *name,
 /* Write the next bytes. @arg is the struct sr_target_put, so that this function fits struct
  * sr_archive_sink. After a failure the put can only be aborted. */
 int sr_target_put_write(void *arg, const void *data, size_t size, struct sr_err *err);
-/* Complete the object, and check with the target that all of it has arrived. @put is freed in any
- * case. @ret may be NULL. After a failure the target usually has nothing of the object. After
- * SR_NETWORK, SR_TIMEOUT and SR_AGAIN nobody knows: look with sr_target_head, or put it again with
- * replace. */
+/* Completes the object and verifies that the target has all of it. Always frees @put. @ret may be
+ * NULL. After a failure, the object usually does not exist. After SR_NETWORK, SR_TIMEOUT, or
+ * SR_AGAIN, the outcome is unknown: check with sr_target_head, or put it again with replace. */
 int sr_target_put_finish(struct sr_target_put *put, struct sr_target_object *ret,
                          struct sr_err *err);
 /* Abort the put, and remove what was sent if the target can be reached. NULL is fine. */
@@ -203,7 +200,7 @@ typedef int (*sr_target_data_cb)(void *arg, const void *data, size_t size, struc
 int sr_target_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
                   sr_target_data_cb on_data, void *arg, struct sr_err *err);
 
-/* Read a small object into memory of sr_alloc, with a 0 behind it. SR_LIMIT: it is larger than
+/* Reads a small object into a NUL-terminated buffer from sr_alloc. SR_LIMIT: it is larger than
  * @size_max. */
 int sr_target_get_bytes(struct sr_target *target, const char *name, size_t size_max,
                         uint8_t **ret_data, size_t *ret_size, struct sr_err *err);
@@ -217,8 +214,8 @@ int sr_target_head(struct sr_target *target, const char *name, struct sr_target_
 typedef int (*sr_target_each_cb)(void *arg, const struct sr_target_object *object,
                                  struct sr_err *err);
 
-/* List all objects whose names begin with @prefix ("": all), in the order of strcmp. Objects whose
- * names do not have the form above belong to somebody else and are skipped. */
+/* Lists all objects whose names start with @prefix ("": all), in strcmp order. Objects with invalid
+ * names are not ours, and are skipped. */
 int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                    struct sr_err *err);
 
@@ -231,11 +228,10 @@ int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_tar
  * SR_NOT_FOUND: it does not exist. */
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err);
 
-/* Remove what killed processes have left behind. On S3: unfinished uploads of objects whose names
- * begin with @prefix, if they began more than @age_ms ago; others may share the bucket. In a
- * directory: all unfinished files to which nobody has written for @age_ms, because their names do
- * not say whose they are. An @age_ms of 0 removes all, regardless of any clock. @ret_count may be
- * NULL. */
+/* Removes leftovers of killed processes. On S3, which may be shared, that is unfinished uploads
+ * under @prefix that started more than @age_ms ago. In a directory, it is all unfinished files not
+ * modified for @age_ms, because their names do not identify the owner. An @age_ms of 0 removes all,
+ * regardless of any clock. @ret_count may be NULL. */
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
                     uint64_t *ret_count, struct sr_err *err);
 

@@ -23,7 +23,7 @@ struct sr_target_put {
  * operation. A put embeds struct sr_target_put, and its kind frees it. */
 struct sr_target_kind {
     void (*close)(struct sr_target *target);
-    void (*wake)(struct sr_target *target); /* any thread: cancelled is set */
+    void (*wake)(struct sr_target *target); /* any thread: canceled is set */
     int (*probe)(struct sr_target *target, struct sr_err *err);
     int (*put_begin)(struct sr_target *target, const char *name,
                      const struct sr_target_put_options *options, struct sr_target_put **ret,
@@ -50,7 +50,7 @@ struct sr_target {
     char region[64];
     bool can_lock;
     bool putting;
-    atomic_bool cancelled;
+    atomic_bool canceled;
     struct sr_target_stats stats;
     atomic_ullong moved_bytes;
 };

@@ -17,9 +17,9 @@ def test_members_cannot_be_sent_where_they_are_not(cluster):
     for name in ("n1", "n2"):
         result = cluster.etcdctl("member", "update", ids[name], f"--peer-urls=https://{NOWHERE}",
                                  check=False)
-        assert result.returncode != 0 and "does not answer" in result.stderr
+        assert result.returncode != 0 and "is unreachable" in result.stderr
         result = cluster.strongroom("member", "update", name, "--peer-address", NOWHERE, check=False)
-        assert result.returncode != 0 and "does not answer" in result.stderr
+        assert result.returncode != 0 and "is unreachable" in result.stderr
     # Nor where another member is.
     result = cluster.strongroom("member", "update", "n1", "--peer-address",
                                 f"localhost:{cluster.nodes[1].peer_port}", check=False)

@@ -57,6 +57,6 @@ def test_a_small_transaction_cannot_hold_up_all_writes(node, request_of_little, 
         with pytest.raises(grpc.RpcError) as failed:
             rpc_pb2_grpc.KVStub(channel).Txn(request_of_little, timeout=300)
     assert failed.value.code() == grpc.StatusCode.INVALID_ARGUMENT
-    assert "a transaction that writes may look at 250000 keys" in failed.value.details()
+    assert "a writing transaction may examine at most 250000 keys" in failed.value.details()
     record_property("figures", f"the slowest put took {writer.slowest * 1000:.0f} ms")
     assert writer.slowest < 5

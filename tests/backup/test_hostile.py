@@ -52,10 +52,10 @@ def test_what_a_server_calls_its_region_is_not_repeated():
 
 
 @pytest.mark.parametrize("code, number, reason", [
-    ("RequestTimeTooSkewed", 403, "the clocks differ too much"),
-    ("SignatureDoesNotMatch", 403, "the secret key does not fit"),
-    ("InvalidAccessKeyId", 403, "the access key is not known there"),
-    ("AuthorizationHeaderMalformed", 400, "is it the bucket's region?; its region is eu-west-1"),
+    ("RequestTimeTooSkewed", 403, "the clock skew is too large"),
+    ("SignatureDoesNotMatch", 403, "the secret key is wrong"),
+    ("InvalidAccessKeyId", 403, "the access key is unknown to the server"),
+    ("AuthorizationHeaderMalformed", 400, "check that region matches the bucket's region; its region is eu-west-1"),
     ("AccessDenied", 403, "AccessDenied")])
 def test_a_refusal_says_why(code, number, reason):
     """The answer to a HEAD has no body, and most that is asked first is a HEAD."""
@@ -81,7 +81,7 @@ def test_a_bucket_that_does_not_say_where_it_is():
     bucket = Bucket(lambda method, query: 403 if query == "location=" else None)
     outcome = run(bucket.answer, "probe", region="eu-west-3", regions_allowed="eu-west-3")
     assert outcome.status == "REJECTED"
-    assert "does not say in which region" in outcome.sentence
+    assert "failed to determine the bucket's region" in outcome.sentence
     assert run(bucket.answer, "probe", region="eu-west-3").status == "OK"
 
     def header(method, path, query, body):
@@ -115,7 +115,7 @@ def test_a_server_that_does_not_know_locks_does_not_keep_the_request_for_one(con
     def answer(method, path, query, body):
         return bucket.answer(method, path, "", body)
     outcome = run(answer, "put", "a", content, lock=1, retain_until_ms=4000000000000)
-    assert outcome.status == "REJECTED" and "the server does not know how" in outcome.sentence
+    assert outcome.status == "REJECTED" and "the server does not support object lock" in outcome.sentence
     assert bucket.objects == {}
 
 
@@ -123,7 +123,7 @@ def test_a_server_that_does_not_know_the_question_where_it_is():
     def answer(method, path, query, body):
         return 200, {}, b"<ListBucketResult><Name>bucket</Name></ListBucketResult>"
     outcome = run(answer, "probe", region="eu-west-3", regions_allowed="eu-west-3")
-    assert outcome.status == "REJECTED" and "does not say in which region" in outcome.sentence
+    assert outcome.status == "REJECTED" and "failed to determine the bucket's region" in outcome.sentence
 
 
 def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
@@ -167,7 +167,7 @@ def test_a_server_that_trickles_is_not_waited_for_without_an_end(tmp_path):
             "Content-Range": f"bytes {begin}-999999/1000000"}, trickle()
     begun = time.monotonic()
     outcome = run(answer, "get", "a", tmp_path / "got", stall_timeout_ms=200)
-    assert outcome.status == "TIMEOUT" and "it only trickles" in outcome.sentence
+    assert outcome.status == "TIMEOUT" and "the transfer is too slow" in outcome.sentence
     assert time.monotonic() - begun < 30
 
 
@@ -189,7 +189,7 @@ def test_who_may_set_no_acl_may_ship(content, status, code):
             return status, {}, f"<Error><Code>{code}</Code></Error>".encode()
         return bucket.answer(method, path, query, body)
     outcome = run(answer, "put", "a", content,
-                  logs="without the right for the bucket's owner to read it")
+                  logs="uploaded without the default ACL")
     assert outcome.status == "OK" and bucket.objects["/bucket/a"] == b"sealed"
     assert run(answer, "put", "b", content, acl="private").status != "OK"  # it is wanted
 

@@ -143,7 +143,7 @@ def test_lock(locked, mode):
         assert answer.headers["x-amz-object-lock-mode"] == (None, "GOVERNANCE", "COMPLIANCE")[mode]
         assert locked.run("head", name).objects[0].retain_until_ms == until_ms
         outcome = locked.run("remove", name)
-        assert outcome.status == "REJECTED" and "a lock holds it" in outcome.sentence
+        assert outcome.status == "REJECTED" and "the object is locked" in outcome.sentence
         assert locked.stored(name) == noise(size)
 
 
@@ -206,7 +206,7 @@ def test_credentials_nowhere(s3):
 def test_wrong_credentials(s3, changed):
     outcome = s3.put("a", b"x", environment={**s3.environment, **changed}, replace=1)
     assert outcome.status == "REJECTED"
-    assert "does not fit" in outcome.sentence or "AccessDenied" in outcome.sentence
+    assert "the secret key is wrong" in outcome.sentence or "AccessDenied" in outcome.sentence
     assert outcome.requests <= 2  # once more without the ACL, if it does not say why
 
 
@@ -259,7 +259,7 @@ def test_probe(s3):
     assert s3.run("probe-writing").status == "OK"
     assert s3.client.keys(s3.bucket) == []
     outcome = s3.run("probe", url="s3://no-such-bucket/x")
-    assert outcome.status == "NOT_FOUND" and "no such bucket" in outcome.sentence
+    assert outcome.status == "NOT_FOUND" and "bucket not found" in outcome.sentence
 
 
 def test_a_certificate_of_somebody_else(s3):

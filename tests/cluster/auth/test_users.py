@@ -206,5 +206,5 @@ def test_a_flood_of_logins_does_not_stop_others(guarded):
             reads += 1
         errors = set().union(*(guess.result() for guess in guesses))
     assert errors <= {"etcdserver: authentication failed, invalid user ID or password",
-                      "strongroom: too many passwords wait to be checked: try again", "etcdserver: request timed out"}
+                      "strongroom: too many pending password checks: try again", "etcdserver: request timed out"}
     assert reads > 10

@@ -109,7 +109,7 @@ def test_a_stranger_is_refused(shared, tmp_path):
     assert result.returncode == 1 and "certificate" in result.stderr
 
 
-NOT_YET = "strongroom: the record of the cluster's members is not there yet: try again"
+NOT_YET = "strongroom: cluster membership is not initialized yet: try again"
 
 
 class Starting(grpc.GenericRpcHandler):

@@ -56,7 +56,7 @@ def test_the_odd_one_is_named_and_does_not_serve(checked):
     with pytest.raises(grpc.RpcError) as refused:
         read(odd)
     assert refused.value.code() == grpc.StatusCode.UNAVAILABLE
-    assert "differs from that of the other members" in refused.value.details()
+    assert "differs from the other members" in refused.value.details()
     probe = subprocess.run(["curl", "-s", f"http://127.0.0.1:{odd.admin_port}/readyz"],
                            capture_output=True, text=True, check=True).stdout
     assert "replica failed" in probe

@@ -94,7 +94,7 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
     node = start_with(one_node, command=f"sh {script}")
     keyring = (node.data_dir / "keyring").read_bytes()
     for text, reason in ((f"{good}; echo hunter2 >&2; exit 3", "exit code 3"), ("echo hunter2", "8 bytes"),
-                         ("true", "0 bytes"), ("yes", "too much"), (f"{good};" * 5, "up to 4 lines"),
+                         ("true", "0 bytes"), ("yes", "too large"), (f"{good};" * 5, "up to 4 lines"),
                          ("head -c 32 /dev/urandom", "a different master key each time")):
         script.write_text(text)
         refused = one_node.strongroom("key", "rewrap", check=False)
@@ -102,7 +102,7 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
         assert refused.returncode == 1 and reason in refused.stderr
         assert checked.returncode == 2 and "encryption.master_key.command" in checked.stderr
         assert "hunter2" not in refused.stderr + checked.stderr + node.log()
-    wait_for(lambda: "could not start again" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
+    wait_for(lambda: "could not restart" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
              "a new data key to be refused")
     assert (node.data_dir / "keyring").read_bytes() == keyring
 
@@ -134,7 +134,7 @@ def test_a_running_node_tests_its_command(one_node):
     one_node.storage["scrub_interval"] = "200ms"
     one_node.nodes[0].encryption = {"master_key.check_interval": "1ms"}
     node = start_with(one_node, command=f"sh {script}")
-    for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "does not open"):
+    for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "failed to decrypt keyring"):
         script.write_text(text)
         wait_for(lambda: metric(node, "restart_check_failed") == 1, "the finding")
         wait_for(lambda reason=reason: reason in node.log(), "its reason")
@@ -182,7 +182,7 @@ def serve_and_change(cluster, example, *words):
     wrapped.write_text(new)
     crash(node)
     wrapped.write_text(old)
-    assert "does not open" in node.run_once("--check").stderr
+    assert "failed to decrypt keyring" in node.run_once("--check").stderr
     wrapped.write_text(new)
     return node
 

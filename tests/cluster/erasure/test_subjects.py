@@ -118,7 +118,7 @@ def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
     node.subjects, node.administrators = ["'*/1/'"], ["somebody"]
     node.write_config()
     one_node.start()
-    assert "has not taken its pattern" in refusal(node, messages.PutRequest(key=b"ward/1/a"))
+    assert "has not applied its pattern" in refusal(node, messages.PutRequest(key=b"ward/1/a"))
     assert "administrators" in refusal(node, messages.EraseRequest(subject=b"person/2/", reason="x"))
     assert records(node) == {b"person/2/a": b"second"}
 

@@ -143,7 +143,7 @@ def test_saving_in_the_clear_takes_a_role_of_its_own(one_node, tmp_path):
     one_node.etcdctl("role", "add", "export")
     one_node.etcdctl("auth", "enable")
     save = ("--user", "root:of all", "snapshot", "save", tmp_path / "snapshot")
-    assert "takes the role `export`" in one_node.etcdctl(*save, check=False).stderr
+    assert "requires the role `export`" in one_node.etcdctl(*save, check=False).stderr
     one_node.etcdctl("--user", "root:of all", "user", "grant-role", "root", "export")
     one_node.etcdctl(*save)
     etcdctl("snapshot", "status", tmp_path / "snapshot")
@@ -276,7 +276,7 @@ def test_what_cannot_move_in_is_refused(one_node, tmp_path):
     with Etcd(tmp_path / "etcd") as etcd:
         rpc_pb2_grpc.KVStub(etcd.channel).Put(rpc_pb2.PutRequest(key=b"k" * 32769, value=b"v"))
         etcd.etcdctl("snapshot", "save", tmp_path / "snapshot")
-    assert "revision 2 has a key of 32769 bytes; the longest here has 32768" in refuse(
+    assert "revision 2 has a key of 32769 bytes; the limit is 32768" in refuse(
         tmp_path / "snapshot")
     assert "it has no SHA-256 at its end" in refuse(tmp_path / "etcd/member/snap/db")
     assert "No such file" in refuse(tmp_path / "none")

@@ -114,7 +114,7 @@ def test_wrong_missing_and_open_kek(one_node):
     expect_exit(node, 1, "failed to start", str(node.dir / "nowhere"))
     os.chmod(node.master_key_path, 0o444)
     node.write_config()
-    expect_exit(node, 1, "failed to start", str(node.master_key_path), "mode 444 lets others in")
+    expect_exit(node, 1, "failed to start", str(node.master_key_path), "mode 444 is too permissive")
     os.chmod(node.master_key_path, 0o400)
     short = node.dir / "short-kek"
     short.write_text("abc")

@@ -282,22 +282,22 @@ static void what_is_wrong_is_named(void **state)
         const char *json;
         const char *error;
     } cases[] = {
-        {"{\"key\":5}", "key: a text is expected"},
+        {"{\"key\":5}", "key: a string is expected"},
         {"{\"key\":\"a\"}", "key: not base64"},
         {"{\"key\":\"YQ=\"}", "key: not base64"},
         {"{\"key\":\"Y Q=\"}", "key: not base64"},
-        {"{\"lease\":1.0}", "lease: not a whole number that it can hold"},
-        {"{\"lease\":1e0}", "lease: not a whole number that it can hold"},
-        {"{\"lease\":\"\"}", "lease: not a whole number that it can hold"},
-        {"{\"lease\":\"-\"}", "lease: not a whole number that it can hold"},
-        {"{\"lease\":9223372036854775808}", "lease: not a whole number that it can hold"},
-        {"{\"lease\":-9223372036854775809}", "lease: not a whole number that it can hold"},
-        {"{\"lease\":99999999999999999999999}", "lease: not a whole number that it can hold"},
+        {"{\"lease\":1.0}", "lease: not an integer in the field's range"},
+        {"{\"lease\":1e0}", "lease: not an integer in the field's range"},
+        {"{\"lease\":\"\"}", "lease: not an integer in the field's range"},
+        {"{\"lease\":\"-\"}", "lease: not an integer in the field's range"},
+        {"{\"lease\":9223372036854775808}", "lease: not an integer in the field's range"},
+        {"{\"lease\":-9223372036854775809}", "lease: not an integer in the field's range"},
+        {"{\"lease\":99999999999999999999999}", "lease: not an integer in the field's range"},
         {"{\"lease\":true}", "lease: a number is expected"},
         {"{\"prev_kv\":\"true\"}", "prev_kv: true or false is expected"},
-        {"{\"prev_kv\":true,\"prevKv\":true}", "prev_kv: given twice, or beside another choice"},
-        {"{\"key\":99999999999999999999}", "key: a text is expected"},
-        {"{\"lease\":1e308}", "lease: not a whole number that it can hold"},
+        {"{\"prev_kv\":true,\"prevKv\":true}", "prev_kv: duplicate field, or conflicts with another field of its oneof"},
+        {"{\"key\":99999999999999999999}", "key: a string is expected"},
+        {"{\"lease\":1e308}", "lease: not an integer in the field's range"},
         {"{\"lease\":1e999}", "invalid JSON: number too large, at byte 14"},
         {"{\"lease\":1,\"lease\":1}", "invalid JSON: duplicate key, at byte 18"},
         {"5", "an object is expected"},
@@ -348,9 +348,9 @@ static void a_nested_field_has_its_path(void **state)
     assert_txn_error("{\"success\":[{\"request_put\":{\"key\":\"!\"}}]}",
                      "success: request_put: key: not base64");
     assert_txn_error("{\"compare\":[{\"target\":\"NONE\"}]}",
-                     "compare: target: it has no choice of this name");
+                     "compare: target: unknown enum name");
     assert_txn_error("{\"compare\":[{\"version\":1,\"mod_revision\":1}]}",
-                     "compare: mod_revision: given twice, or beside another choice");
+                     "compare: mod_revision: duplicate field, or conflicts with another field of its oneof");
     assert_txn_error("{\"success\":{}}", "success: an array is expected");
 }
 
@@ -396,7 +396,7 @@ static void a_text_has_no_zero_byte(void **state)
     assert_int_equal(sr_from_json(&etcdserverpb__member_add_request__descriptor,
                                   sr_bytes_of("{\"peerURLs\":[\"\",\"a\\u0000b\"]}"), &out, &err),
                      SR_INVALID);
-    assert_string_equal(err.text, "peerURLs: it has a zero byte");
+    assert_string_equal(err.text, "peerURLs: contains a NUL byte");
     static const uint8_t raw[] = "{\"lease\":1\0}"; /* nor has anything else */
     assert_int_equal(sr_from_json(&etcdserverpb__put_request__descriptor,
                                   (struct sr_bytes){raw, sizeof(raw) - 1}, &out, &err),

@@ -250,7 +250,7 @@ static void a_text_has_no_zero_byte(void **state)
     (void)state;
     assert_int_equal(sr_message_check(type, user, 6, &err), SR_OK);
     assert_int_equal(sr_message_check(type, user, sizeof(user), &err), SR_INVALID);
-    assert_string_equal(err.text, "message: password has a zero byte");
+    assert_string_equal(err.text, "message: password contains a NUL byte");
     assert_int_equal(check_bytes(range_type, "\x0a\x03k\0k", 5), SR_OK); /* bytes may */
 }
 

@@ -318,7 +318,7 @@ static void the_kek_must_fit_and_be_private(void **state)
     refused(fixture, SR_KEY, "encryption.master_key.file");
     write_file(fixture->kek_file,
                "ff0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n", 0400);
-    refused(fixture, SR_KEY, "the master key is not its key");
+    refused(fixture, SR_KEY, "wrong master key");
     unlink(fixture->kek_file);
     refused(fixture, SR_NOT_FOUND, "encryption.master_key.file");
 }

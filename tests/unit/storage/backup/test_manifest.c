@@ -282,7 +282,7 @@ static void every_cut_is_refused(void **state)
     struct sr_err err = {0};
     sr_buf_append_u8(&file.bytes, 0);
     assert_int_equal(open_file(&file, NULL, &err), SR_CORRUPT);
-    assert_text(err, "edited: 1 bytes stand behind its end");
+    assert_text(err, "edited: 1 trailing bytes");
     sr_buf_close(&file.bytes);
 }
 
@@ -296,7 +296,7 @@ static void an_edited_one_is_refused(void **state)
     assert_non_null(place);
     memcpy(place, "us-east-1a", 10);
     assert_int_equal(open_file(&file, NULL, &err), SR_CORRUPT);
-    assert_text(err, "edited: its signature does not fit its content");
+    assert_text(err, "edited: the signature does not match the content");
     sr_buf_close(&file.bytes);
 
     struct sr_manifest_builder draft;
@@ -309,7 +309,7 @@ static void an_edited_one_is_refused(void **state)
                         (struct sr_bytes){packed, size}, &other, &err),
          &err);
     assert_int_equal(open_bytes(other.data, other.size, NULL, &err), SR_CORRUPT);
-    assert_text(err, "edited: its signature does not fit its content");
+    assert_text(err, "edited: the signature does not match the content");
     sr_manifest_builder_close(&draft);
     sr_buf_close(&other);
 }

@@ -332,12 +332,12 @@ static void files_are_refused_with_a_reason(void **state)
     (void)state;
     char large[5000];
     write_file(KNOWN_PRIVATE "\n", 0644);
-    expect_refused(true, SR_KEY, "mode 644 lets others in");
+    expect_refused(true, SR_KEY, "mode 644 is too permissive");
     write_file(KNOWN_PUBLIC "\n" KNOWN_PUBLIC "\n", 0600);
     expect_refused(false, SR_KEY, "more than one line");
     write_file("# nothing\n", 0600);
-    expect_refused(false, SR_KEY, "there is no key in it");
-    expect_refused(true, SR_KEY, "there is no key in it");
+    expect_refused(false, SR_KEY, "the file contains no key");
+    expect_refused(true, SR_KEY, "the file contains no key");
     write_file(KNOWN_PRIVATE, 0600);
     expect_refused(false, SR_KEY, "this is a private recovery key");
     memset(large, '\n', sizeof(large) - 1);
@@ -445,7 +445,7 @@ static void nobody_else_does(void **state)
     struct sr_err err = {0};
     char id[32];
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
-    assert_non_null(strstr(err.text, "no key is at hand: it is sealed for archive key "));
+    assert_non_null(strstr(err.text, "no key is available: it is encrypted for wrapping key "));
     good(sr_recovery_generate(&other, &err), &err);
     ring.recovery_private = other;
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);

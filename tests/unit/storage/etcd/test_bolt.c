@@ -180,7 +180,7 @@ static void what_is_no_database_is_refused(void **state)
     int fd = open_file(&file);
     (void)state;
     assert_int_equal(sr_bolt_reader_open(fd, 0, &reader, &err), SR_FORMAT);
-    assert_string_equal(err.text, "it is no database of etcd");
+    assert_string_equal(err.text, "not an etcd database");
     assert_int_equal(sr_bolt_reader_open(fd, file.size - BOLT_PAGE_BYTES, &reader, &err),
                      SR_CORRUPT);
     close(fd);

@@ -133,7 +133,7 @@ static void a_damaged_file_is_refused(void **state)
         assert_int_equal(pwrite(file.fd, &byte, 1, (off_t)at), 1);
         fixture_init(&there);
         assert_int_equal(import_file(&file, &there, &result, &err), SR_CORRUPT);
-        assert_string_equal(err.text, "its SHA-256 is not the one at its end");
+        assert_string_equal(err.text, "SHA-256 mismatch: the file is corrupt");
         fixture_close(&there);
         byte ^= 1;
         assert_int_equal(pwrite(file.fd, &byte, 1, (off_t)at), 1);

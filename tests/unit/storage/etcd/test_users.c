@@ -108,7 +108,7 @@ static void names_that_are_too_long_are_refused(void **state)
     record.users = users;
     record.n_users = 1;
     assert_int_equal(through_etcd(&record, &found, &err), SR_LIMIT);
-    assert_string_equal(err.text, "a user has a name of 65 bytes; the longest here has 64");
+    assert_string_equal(err.text, "a user has a name of 65 bytes; the limit is 64");
     name[SR_USER_NAME_BYTES_MAX] = '\0';
     assert_int_equal(through_etcd(&record, &found, &err), SR_OK);
     sr_buf_close(&found);

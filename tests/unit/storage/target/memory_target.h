@@ -206,7 +206,7 @@ static inline int memory_get(struct sr_target *target, const char *name, uint64_
     struct memory_object *object = NULL;
     int status = memory_look(target, name, &object, err);
     if (status == SR_OK && object->unreadable) {
-        status = sr_err_set(err, SR_REJECTED, "the server answers 403: InvalidObjectState");
+        status = sr_err_set(err, SR_REJECTED, "the server returned 403: InvalidObjectState");
     }
     if (status == SR_OK && (offset > object->data.size || size > object->data.size - offset)) {
         status = sr_err_set(err, SR_INVALID, "it has %zu bytes only", object->data.size);
@@ -252,7 +252,7 @@ static inline int memory_remove(struct sr_target *target, const char *name, stru
     struct memory_object *object = NULL;
     int status = memory_look(target, name, &object, err);
     if (status == SR_OK && place->for_ever) {
-        status = sr_err_set(err, SR_REJECTED, "the server answers 403: AccessDenied");
+        status = sr_err_set(err, SR_REJECTED, "the server returned 403: AccessDenied");
     }
     if (status == SR_OK) {
         memory_drop(place, memory_find(place, name));

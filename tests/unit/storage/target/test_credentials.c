@@ -154,7 +154,7 @@ static void test_file(void **state)
     assert_got("a", "b", "");
     assert_int_equal(chmod(path, 0604), 0);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_REJECTED);
-    assert_non_null(strstr(err.text, "mode 0604 lets others at it"));
+    assert_non_null(strstr(err.text, "mode 0604 is too permissive"));
     unlink(path);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_NOT_FOUND);
     source.file = "/tmp";
@@ -163,10 +163,10 @@ static void test_file(void **state)
 
 static void test_command(void **state)
 {
-    atomic_bool cancelled = false;
+    atomic_bool canceled = false;
     struct sr_credentials_source source = {
         .command = "echo complaint >&2; printf 'aws_access_key_id=x\\naws_secret_access_key=y'",
-        .cancelled = &cancelled};
+        .canceled = &canceled};
     (void)state;
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_OK);
     assert_got("x", "y", "");
@@ -183,7 +183,7 @@ static void test_command(void **state)
     source.command = "cat /dev/zero";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_LIMIT);
     /* One that never ends, with its output closed or not, is not waited for by a node that stops.*/
-    atomic_store(&cancelled, true);
+    atomic_store(&canceled, true);
     source.command = "sleep 1000";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_CLOSED);
     source.command = "exec >&-; sleep 1000";

@@ -208,7 +208,7 @@ static void test_one_that_hangs_is_left_behind(void **state)
     atomic_store(&place.hangs, true);
     assert_int_equal(sr_target_head(target, "a", &object, &err), SR_TIMEOUT);
     assert_int_equal(sr_target_head(target, "a", &object, &err), SR_TIMEOUT);
-    assert_non_null(strstr(err.text, "still does not answer"));
+    assert_non_null(strstr(err.text, "still not responding"));
     assert_int_equal(atomic_load(&place.waiting), 1); /* and no more of them */
     atomic_store(&place.hangs, false);
     while (sr_target_head(target, "a", &object, &err) == SR_TIMEOUT) {
@@ -231,7 +231,7 @@ static void *cancel(void *arg)
 }
 
 /* Its caller has gone, and the bytes with it, when it looks at them. */
-static void test_a_put_that_hangs_is_cancelled(void **state)
+static void test_a_put_that_hangs_is_canceled(void **state)
 {
     struct sr_target *target = open_place();
     struct sr_target_put *put = NULL;
@@ -262,7 +262,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_does_what_the_other_does),
         cmocka_unit_test(test_one_that_hangs_is_left_behind),
-        cmocka_unit_test(test_a_put_that_hangs_is_cancelled),
+        cmocka_unit_test(test_a_put_that_hangs_is_canceled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -341,9 +341,9 @@ static void test_refusals(void **state)
     REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp",
             .object_lock_mode = SR_TARGET_LOCK_COMPLIANCE);
     REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp", .endpoint = "https://x");
-    REFUSED(SR_INVALID, "name of a bucket", .url = "s3:///a");
-    REFUSED(SR_INVALID, "name of a bucket", .url = "s3://../a");
-    REFUSED(SR_INVALID, "name of a bucket", .url = "s3://bucket?acl/a");
+    REFUSED(SR_INVALID, "bucket name", .url = "s3:///a");
+    REFUSED(SR_INVALID, "bucket name", .url = "s3://../a");
+    REFUSED(SR_INVALID, "bucket name", .url = "s3://bucket?acl/a");
     REFUSED(SR_INVALID, "prefix", .url = "s3://bucket/a//b");
     REFUSED(SR_INVALID, "prefix", .url = "s3://bucket/../b");
     REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "ftp://x");
@@ -369,7 +369,7 @@ static void test_refusals(void **state)
             .credentials_file = "x", .credentials_command = "y");
     REFUSED(SR_INVALID, "no credentials", .url = "s3://bucket", .proxy = "http://u:p@h:1");
     REFUSED(SR_INVALID, "part_bytes", .url = "s3://bucket", .part_bytes = 1000);
-    REFUSED(SR_INVALID, "parts_parallel", .url = "s3://bucket", .upload_concurrency = 9);
+    REFUSED(SR_INVALID, "upload_concurrency", .url = "s3://bucket", .upload_concurrency = 9);
     REFUSED(SR_INVALID, "attempts", .url = "s3://bucket", .max_attempts = 101);
 }
 
@@ -402,7 +402,7 @@ static void test_a_directory_that_is_missing_is_told_when_it_is_used(void **stat
         int status;
         const char *part;
     } cases[] = {{"file:///nowhere/at/all", SR_NOT_FOUND, "No such file"},
-                 {"file:///etc/passwd", SR_INVALID, "no directory"}};
+                 {"file:///etc/passwd", SR_INVALID, "not a directory"}};
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct sr_target_config config = {.url = cases[i].url};
@@ -421,9 +421,9 @@ static void test_residency(void **state)
     (void)state;
     REFUSED(SR_REJECTED, "us-east-1", .url = "s3://bucket", .region = "us-east-1",
             .allowed_regions = allowed, .allowed_regions_count = 2);
-    REFUSED(SR_REJECTED, "not the region", .url = "s3://bucket", .allowed_regions = allowed,
+    REFUSED(SR_REJECTED, "has no region", .url = "s3://bucket", .allowed_regions = allowed,
             .allowed_regions_count = 2);
-    REFUSED(SR_REJECTED, "not the region", .url = "file:///tmp", .allowed_regions = allowed,
+    REFUSED(SR_REJECTED, "has no region", .url = "file:///tmp", .allowed_regions = allowed,
             .allowed_regions_count = 2);
     const struct sr_target_config config = {.url = "s3://bucket/a/b/",
                                             .region = "eu-central-1",

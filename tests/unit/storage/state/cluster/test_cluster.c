@@ -577,7 +577,7 @@ static void a_change_of_a_newer_version_is_not_half_understood(void **state)
     command->cluster->base.unknown_fields = &unknown;
     batch_add(&batch, command);
     assert_int_equal(apply_batch(fixture, &batch, &err), SR_FORMAT);
-    assert_non_null(strstr(err.text, "does not know"));
+    assert_non_null(strstr(err.text, "unknown to this version"));
     sr_buf_close(&batch);
 }
 
