@@ -111,22 +111,6 @@ struct sr_consensus {
     struct sr_consensus_hashes hashes;
 };
 
-/* links.c, on the loop or before it runs. Functions that add a link require a free slot. */
-void sr_consensus_link_close(struct sr_consensus_link *link);
-bool sr_consensus_links_has(const struct sr_consensus_membership *membership, uint64_t id);
-void sr_consensus_links_add(struct sr_consensus_membership *to, uint64_t id, const char *name,
-                            const char *address);
-struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_membership *to,
-                                                        const Strongroom__MemberInfo *member);
-/* Adds the leaving members of @from, while slots are free. @is_learned: @from is a peer's
- * membership, not the applied one. */
-void sr_consensus_links_add_leaving(struct sr_consensus_membership *to,
-                                    const Strongroom__Membership *from, bool is_learned);
-/* Updates the address of @member as reported by member @from. Takes effect only if @from is @member
- * itself, or if no node is known to have claimed that member slot. */
-void sr_consensus_links_move(struct sr_consensus_membership *membership,
-                             const Strongroom__MemberInfo *member, uint64_t from);
-
 /* membership.c, on the loop or before it runs: tracks the applied membership. */
 void sr_consensus_membership_init(struct sr_consensus *consensus,
                                   const struct sr_consensus_member *members, size_t count);
@@ -142,12 +126,6 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
 void sr_consensus_membership_close(struct sr_consensus *consensus);
 /* At startup, finds members that are not in the applied membership yet. */
 void sr_consensus_membership_complete(struct sr_consensus *consensus);
-/* Links to @member, found in the local log, for as long as it is in libraft's configuration. */
-void sr_consensus_membership_learn(struct sr_consensus *consensus,
-                                   const Strongroom__MemberInfo *member);
-
-/* unapplied.c: calls sr_consensus_membership_learn for each member in unapplied log entries. */
-void sr_consensus_unapplied_read(struct sr_consensus *consensus);
 
 /* truncate.c, on the loop */
 void sr_consensus_truncate_tick(struct sr_consensus *consensus);

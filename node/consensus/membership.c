@@ -16,10 +16,98 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/log.h"
 #include "node/consensus/loop.h"
+#include "proto/batch.h"
+#include "proto/command.h"
+#include "proto/limits.h"
 #include "proto/member.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/entry.h"
+
+/* ---- the list of links; adding one requires a free slot ---- */
+
+static void close_link(struct sr_consensus_link *link)
+{
+    sr_free(link->name);
+    sr_free(link->address);
+}
+
+static void add_link(struct sr_consensus_membership *to, uint64_t id, const char *name,
+                     const char *address)
+{
+    sr_check(to->link_count < SR_PEERS_MAX);
+    to->links[to->link_count++] = (struct sr_consensus_link){
+        .id = id, .name = sr_strdup(name), .address = sr_strdup(address)};
+}
+
+static bool has_link(const struct sr_consensus_membership *membership, uint64_t id)
+{
+    for (size_t i = 0; i < membership->link_count; i++) {
+        if (membership->links[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Updates the address of @member as reported by member @from. Takes effect only if @from is @member
+ * itself, or if no node is known to have claimed that member slot. */
+static void move_link(struct sr_consensus_membership *membership,
+                      const Strongroom__MemberInfo *member, uint64_t from)
+{
+    for (size_t i = 0; i < membership->link_count; i++) {
+        struct sr_consensus_link *link = &membership->links[i];
+        if (link->id == member->id && (link->id == from || link->name[0] == 0)) {
+            const char *name = link->name[0] == 0 ? member->name : link->name;
+            struct sr_consensus_link old = *link;
+            link->name = sr_strdup(name);
+            link->address = sr_strdup(member->peer_address);
+            close_link(&old);
+        }
+    }
+}
+
+static struct sr_consensus_link *add_member_link(struct sr_consensus_membership *to,
+                                                 const Strongroom__MemberInfo *member)
+{
+    add_link(to, member->id, member->name, member->peer_address);
+    struct sr_consensus_link *link = &to->links[to->link_count - 1];
+    link->incarnation = member->incarnation;
+    return link;
+}
+
+/* Whether a current member has the address of @member, which then cannot be reached there. */
+static bool is_address_reused(const Strongroom__Membership *membership,
+                              const Strongroom__MemberInfo *member)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (strcmp(membership->members[i]->peer_address, member->peer_address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the leaving members of @from, while slots are free. @is_learned: @from is a peer's
+ * membership, not the applied one. */
+static void add_leaving_links(struct sr_consensus_membership *to,
+                              const Strongroom__Membership *from, bool is_learned)
+{
+    for (size_t i = from->n_leaving; i > 0 && to->link_count < SR_PEERS_MAX; i--) {
+        const Strongroom__MemberInfo *member = from->leaving[i - 1];
+        if (!has_link(to, member->id) && !is_address_reused(from, member) &&
+            (!is_learned || sr_is_member(member, false))) {
+            struct sr_consensus_link *link = add_member_link(to, member);
+            link->is_learned = is_learned;
+            link->is_leaving = !is_learned;
+            to->leaving_count += !is_learned;
+        }
+    }
+}
+
+/* ---- the applied membership ---- */
 
 static bool is_removed(const struct sr_consensus_membership *membership, uint64_t id)
 {
@@ -129,21 +217,20 @@ static void relink(struct sr_consensus *consensus, const Strongroom__Membership 
     *membership =
         (struct sr_consensus_membership){.epoch = from->epoch, .learned_epoch = old.learned_epoch};
     for (size_t i = 0; i < from->n_members && membership->link_count < SR_PEERS_MAX; i++) {
-        (void)sr_consensus_links_add_member(membership, from->members[i]);
+        (void)add_member_link(membership, from->members[i]);
     }
-    sr_consensus_links_add_leaving(membership, from, false);
+    add_leaving_links(membership, from, false);
     for (size_t i = 0; i < old.link_count; i++) {
         const struct sr_consensus_link *link = &old.links[i];
         bool is_stale = link->is_learned && old.learned_epoch <= from->epoch;
-        if (!is_stale && !sr_consensus_links_has(membership, link->id) &&
-            membership->link_count < SR_PEERS_MAX) {
-            sr_consensus_links_add(membership, link->id, link->name, link->address);
+        if (!is_stale && !has_link(membership, link->id) && membership->link_count < SR_PEERS_MAX) {
+            add_link(membership, link->id, link->name, link->address);
             membership->links[membership->link_count - 1].incarnation = link->incarnation;
             membership->links[membership->link_count - 1].is_learned = link->is_learned;
             membership->links[membership->link_count - 1].is_leaving = !link->is_learned;
             membership->leaving_count += !link->is_learned;
         }
-        sr_consensus_link_close(&old.links[i]);
+        close_link(&old.links[i]);
     }
     sr_free(old.removed);
     membership->removed_count = from->n_removed;
@@ -164,7 +251,7 @@ static void release_links(struct sr_consensus *consensus)
     for (size_t i = 0; i < membership->link_count; i++) {
         struct sr_consensus_link *link = &membership->links[i];
         if (link->is_leaving && !is_configured(consensus, link->id)) {
-            sr_consensus_link_close(link);
+            close_link(link);
             membership->leaving_count--;
         } else {
             membership->links[kept++] = *link;
@@ -176,16 +263,80 @@ static void release_links(struct sr_consensus *consensus)
     }
 }
 
-void sr_consensus_membership_learn(struct sr_consensus *consensus,
-                                   const Strongroom__MemberInfo *member)
+/* Links to @member, found in the local log, for as long as it is in libraft's configuration. */
+static void learn_member(struct sr_consensus *consensus, const Strongroom__MemberInfo *member)
 {
     struct sr_consensus_membership *membership = &consensus->membership;
-    if (!sr_consensus_links_has(membership, member->id) && membership->link_count < SR_PEERS_MAX) {
-        sr_consensus_links_add_member(membership, member)->is_leaving = true;
+    if (!has_link(membership, member->id) && membership->link_count < SR_PEERS_MAX) {
+        add_member_link(membership, member)->is_leaving = true;
         membership->leaving_count++;
     } else {
-        sr_consensus_links_move(membership, member, 0); /* its slot was created without a name */
+        move_link(membership, member, 0); /* its slot was created without a name */
     }
+}
+
+static void learn_from_change(struct sr_consensus *consensus,
+                              const Strongroom__ClusterChange *change)
+{
+    switch (change->change_case) {
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
+        for (size_t i = 0; i < change->init->n_members; i++) {
+            learn_member(consensus, change->init->members[i]);
+        }
+        break;
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
+        learn_member(consensus, change->add);
+        break;
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
+        learn_member(consensus, change->claim);
+        break;
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
+        learn_member(consensus, change->publish);
+        break;
+    default:
+        break;
+    }
+}
+
+/* An unreadable batch is ignored here, and reported when it is applied. */
+static void read_batch(struct sr_consensus *consensus, struct sr_bytes data)
+{
+    struct sr_batch_reader batch;
+    struct sr_bytes packed;
+    if (sr_batch_open(&batch, data.data, data.size, NULL) != SR_OK) {
+        return;
+    }
+    while (sr_batch_next(&batch, &packed)) {
+        struct sr_arena arena;
+        sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+        const Strongroom__Command *command = sr_command_unpack(&arena, packed, NULL);
+        if (command != NULL && command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER) {
+            learn_from_change(consensus, command->cluster);
+        }
+        sr_arena_close(&arena);
+    }
+}
+
+/* Reads member addresses from unapplied log entries at startup. The log has libraft's
+ * configuration, but the applied state may lack the addresses of its members. Those entries are
+ * applied only once there is a leader, and electing one may require those members' votes. */
+static void learn_from_log(struct sr_consensus *consensus)
+{
+    struct sr_buf scratch = {0};
+    struct sr_err err = {0};
+    uint64_t index = sr_store_applied_index(consensus->options.store) + 1;
+    for (; index <= consensus->options.log_state.last_index; index++) {
+        struct sr_raftlog_entry entry;
+        if (sr_raftlog_read(consensus->options.log, index, &scratch, &entry, &err) != SR_OK) {
+            sr_log(SR_LOG_WARN, "consensus", "failed to read member addresses from the Raft log",
+                   "reason=\"%s\"", err.text);
+            break;
+        }
+        if (entry.type == SR_ENTRY_COMMAND) {
+            read_batch(consensus, entry.data);
+        }
+    }
+    sr_buf_close(&scratch);
 }
 
 void sr_consensus_membership_complete(struct sr_consensus *consensus)
@@ -193,11 +344,10 @@ void sr_consensus_membership_complete(struct sr_consensus *consensus)
     const struct raft_configuration *conf = &sr_core_raft(consensus->core)->configuration;
     bool is_missing = false;
     for (unsigned i = 0; i < conf->n; i++) {
-        is_missing =
-            is_missing || !sr_consensus_links_has(&consensus->membership, conf->servers[i].id);
+        is_missing = is_missing || !has_link(&consensus->membership, conf->servers[i].id);
     }
     if (is_missing) {
-        sr_consensus_unapplied_read(consensus);
+        learn_from_log(consensus);
         update_peers(consensus);
     }
 }
@@ -216,15 +366,14 @@ void sr_consensus_membership_init(struct sr_consensus *consensus,
                                   const struct sr_consensus_member *members, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        sr_consensus_links_add(&consensus->membership, members[i].id, members[i].name,
-                               members[i].peer_address);
+        add_link(&consensus->membership, members[i].id, members[i].name, members[i].peer_address);
     }
 }
 
 void sr_consensus_membership_close(struct sr_consensus *consensus)
 {
     for (size_t i = 0; i < consensus->membership.link_count; i++) {
-        sr_consensus_link_close(&consensus->membership.links[i]);
+        close_link(&consensus->membership.links[i]);
     }
     sr_free(consensus->membership.removed);
 }
@@ -264,14 +413,14 @@ static bool apply_hint(struct sr_consensus_membership *membership, uint64_t from
     if (!sr_is_member(member, false) || is_removed(membership, member->id)) {
         return false;
     }
-    if (sr_consensus_links_has(membership, member->id)) {
-        sr_consensus_links_move(membership, member, from);
+    if (has_link(membership, member->id)) {
+        move_link(membership, member, from);
         return false;
     }
     if (membership->link_count == SR_PEERS_MAX) {
         return false;
     }
-    sr_consensus_links_add(membership, member->id, member->name, member->peer_address);
+    add_link(membership, member->id, member->name, member->peer_address);
     membership->links[membership->link_count - 1].is_learned = true;
     return true;
 }
@@ -292,7 +441,7 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
     for (size_t i = 0; i < from->n_members; i++) {
         has_new_members = apply_hint(membership, member, from->members[i]) || has_new_members;
     }
-    sr_consensus_links_add_leaving(membership, from, true);
+    add_leaving_links(membership, from, true);
     if (has_new_members) {
         membership->learned_epoch =
             from->epoch > membership->learned_epoch ? from->epoch : membership->learned_epoch;

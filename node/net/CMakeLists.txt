@@ -1,5 +1,5 @@
 strongroom_library(sr_net
-    SOURCES address.c blocking.c blocking_relay.c certificates.c descriptors.c handshakes.c
+    SOURCES address.c blocking.c certificates.c descriptors.c handshakes.c
         listener.c loop_heartbeat.c stream.c
         stream_read.c stream_tls.c stream_write.c tls.c tls_bundle.c tls_describe.c tls_expiry.c
         tls_faults.c tls_files.c tls_heap.c tls_peer.c tls_revocation.c wake.c

@@ -19,20 +19,34 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/secret.h"
 #include "node/net/address.h"
-#include "node/net/blocking_internal.h"
 #include "node/net/stream_internal.h"
 #include "node/net/tls_internal.h"
 
 /* How long a shutdown waits for the peer to close its side. */
 #define SHUTDOWN_TIMEOUT_MS 1000
 
+#define BLOCKING_POLL_MS    100
+
+struct sr_blocking {
+    int fd;
+    SSL *ssl;
+    struct sr_tls *tls; /* set when the handshake is done */
+    struct tls_validation validation;
+    const atomic_bool *stop;
+    bool is_broken;
+    char server_name[SR_HOST_TEXT_MAX];
+    char address[SR_ADDRESS_TEXT_MAX];
+};
+
 static uint64_t deadline_after(unsigned timeout_ms)
 {
     return sr_clock_monotonic_ns() / 1000000 + timeout_ms;
 }
 
-int blocking_check(struct sr_blocking *blocking, struct sr_err *err)
+/* Returns SR_OK, or the reason why the connection must be closed now. */
+static int check_usable(struct sr_blocking *blocking, struct sr_err *err)
 {
     if (atomic_load(blocking->stop)) {
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
@@ -50,7 +64,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
                     struct sr_err *err)
 {
     for (;;) {
-        int status = blocking_check(blocking, err);
+        int status = check_usable(blocking, err);
         if (status != SR_OK) {
             return status;
         }
@@ -70,8 +84,10 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
     }
 }
 
-int blocking_wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
-                          struct sr_err *err)
+/* Handles the unsuccessful result @done of an SSL call. SR_OK: the socket is ready, so retry.
+ * Otherwise @err has the cause. */
+static int wait_or_fail(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
+                        struct sr_err *err)
 {
     int failed = errno;
     int what = SSL_get_error(blocking->ssl, done);
@@ -199,7 +215,7 @@ static int do_handshake(struct sr_blocking *blocking, const struct sr_blocking_t
         if (done == 1) {
             return sr_tls_check_peer(blocking->ssl, tls, blocking->server_name, err);
         }
-        status = blocking_wait_or_fail(blocking, done, deadline_ms, err);
+        status = wait_or_fail(blocking, done, deadline_ms, err);
     }
     return status;
 }
@@ -257,8 +273,8 @@ int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsig
         ERR_clear_error();
         int done = SSL_read_ex(blocking->ssl, (char *)out + filled, size - filled, &got);
         filled += got;
-        int status = done == 1 ? blocking_check(blocking, err)
-                               : blocking_wait_or_fail(blocking, done, deadline_ms, err);
+        int status = done == 1 ? check_usable(blocking, err)
+                               : wait_or_fail(blocking, done, deadline_ms, err);
         if (status != SR_OK) {
             return status;
         }
@@ -280,8 +296,8 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
         ERR_clear_error();
         int done = SSL_write_ex(blocking->ssl, (const char *)data + sent, chunk, &taken);
         sent += taken;
-        int status = done == 1 ? blocking_check(blocking, err)
-                               : blocking_wait_or_fail(blocking, done, deadline_ms, err);
+        int status = done == 1 ? check_usable(blocking, err)
+                               : wait_or_fail(blocking, done, deadline_ms, err);
         if (status != SR_OK) {
             return status;
         }
@@ -337,4 +353,121 @@ void sr_blocking_close(struct sr_blocking *blocking)
         close(blocking->fd);
     }
     sr_free(blocking);
+}
+
+/* ---- Relaying to a plain socket ---- */
+
+/* The buffer for one direction. The directions are independent: a side that does not read blocks
+ * only the bytes sent to it. */
+struct direction {
+    uint8_t data[SSL3_RT_MAX_PLAIN_LENGTH];
+    size_t sent;
+    size_t size;
+};
+
+struct relay {
+    struct sr_blocking *blocking;
+    int fd;
+    struct direction up;   /* to the TLS side */
+    struct direction down; /* from it */
+    bool has_ended;
+    /* Reset in each round. */
+    bool has_moved;
+    short plain_events;
+    short tls_events;
+};
+
+/* Handles the result of an SSL call. */
+static int handle_tls_result(struct relay *relay, int done, struct sr_err *err)
+{
+    int what = SSL_get_error(relay->blocking->ssl, done);
+    if (what == SSL_ERROR_NONE) {
+        relay->has_moved = true;
+    } else if (what == SSL_ERROR_WANT_READ) {
+        relay->tls_events |= POLLIN;
+    } else if (what == SSL_ERROR_WANT_WRITE) {
+        relay->tls_events |= POLLOUT;
+    } else if (what == SSL_ERROR_ZERO_RETURN) {
+        relay->has_ended = true;
+    } else {
+        return wait_or_fail(relay->blocking, done, 0, err);
+    }
+    return SR_OK;
+}
+
+/* Handles the result of recv or send. Returns the number of bytes transferred. */
+static size_t handle_plain_result(struct relay *relay, ssize_t result, short event)
+{
+    if (result > 0) {
+        relay->has_moved = true;
+        return (size_t)result;
+    }
+    if (result < 0 && (errno == EAGAIN || errno == EINTR)) {
+        relay->plain_events = (short)(relay->plain_events | event);
+    } else {
+        relay->has_ended = true;
+    }
+    return 0;
+}
+
+static int move_up(struct relay *relay, struct sr_err *err)
+{
+    struct direction *direction = &relay->up;
+    if (direction->size == 0) {
+        direction->size = handle_plain_result(
+            relay, recv(relay->fd, direction->data, sizeof(direction->data), 0), POLLIN);
+    }
+    if (direction->size == 0) {
+        return SR_OK;
+    }
+    errno = 0;
+    ERR_clear_error();
+    int done =
+        SSL_write_ex(relay->blocking->ssl, direction->data, direction->size, &direction->sent);
+    direction->size = done == 1 ? 0 : direction->size; /* OpenSSL takes all or nothing */
+    return handle_tls_result(relay, done, err);
+}
+
+static int move_down(struct relay *relay, struct sr_err *err)
+{
+    struct direction *direction = &relay->down;
+    if (direction->sent == direction->size) {
+        direction->sent = direction->size = 0;
+        errno = 0;
+        ERR_clear_error();
+        int done = SSL_read_ex(relay->blocking->ssl, direction->data, sizeof(direction->data),
+                               &direction->size);
+        return handle_tls_result(relay, done, err);
+    }
+    ssize_t sent = send(relay->fd, direction->data + direction->sent,
+                        direction->size - direction->sent, MSG_NOSIGNAL);
+    direction->sent += handle_plain_result(relay, sent, POLLOUT);
+    return SR_OK;
+}
+
+static void wait_for_sockets(const struct relay *relay)
+{
+    /* poll reports a hangup even without events, so omit a socket that is not awaited. */
+    struct pollfd sockets[] = {
+        {.fd = relay->plain_events != 0 ? relay->fd : -1, .events = relay->plain_events},
+        {.fd = relay->tls_events != 0 ? relay->blocking->fd : -1, .events = relay->tls_events}};
+    (void)poll(sockets, 2, BLOCKING_POLL_MS);
+}
+
+int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err)
+{
+    struct relay relay = {.blocking = blocking, .fd = fd};
+    int status = SR_OK;
+    while (status == SR_OK && !relay.has_ended) {
+        relay.has_moved = false;
+        relay.plain_events = relay.tls_events = 0;
+        status = check_usable(blocking, err);
+        status = status == SR_OK ? move_down(&relay, err) : status;
+        status = status == SR_OK ? move_up(&relay, err) : status;
+        if (status == SR_OK && !relay.has_moved && !relay.has_ended) {
+            wait_for_sockets(&relay);
+        }
+    }
+    sr_secret_wipe(&relay, sizeof(relay)); /* the buffers held records and passwords */
+    return status;
 }

@@ -39,7 +39,8 @@ static void report_problem(struct outgoing *outgoing, const struct sr_err *reaso
 
 static void on_timer(uv_timer_t *timer);
 
-void outgoing_wait(struct outgoing *outgoing)
+/* Schedules the next attempt after the backoff. */
+static void back_off(struct outgoing *outgoing)
 {
     /* Wait between half and all of the backoff, so that members that lost the same peer do not
      * reconnect simultaneously. */
@@ -52,11 +53,12 @@ void outgoing_wait(struct outgoing *outgoing)
     uv_timer_start(&outgoing->timer, on_timer, delay_ms, 0);
 }
 
-void outgoing_retry_later(struct outgoing *outgoing, const struct sr_err *reason)
+/* Logs @reason if it is new, and schedules the next attempt. */
+static void retry_later(struct outgoing *outgoing, const struct sr_err *reason)
 {
     sr_check(outgoing->stream == NULL);
     report_problem(outgoing, reason);
-    outgoing_wait(outgoing);
+    back_off(outgoing);
 }
 
 /* Closes the connection for a reason that the stream is unaware of. on_close does the rest. */
@@ -230,7 +232,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     link_input_close(&outgoing->input);
     if (!peers->is_closing && !outgoing->member->is_leaving) {
         uv_timer_stop(&outgoing->timer);
-        outgoing_retry_later(outgoing, &cause);
+        retry_later(outgoing, &cause);
         if (was_up) {
             sr_gauge_set(&outgoing->member->metrics.up, 0);
             peers->events.on_link(peers->arg, outgoing->member->id, false);
@@ -242,7 +244,8 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
 const struct sr_stream_events outgoing_events = {
     .on_open = on_open, .on_data = on_data, .on_close = on_close};
 
-void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address)
+/* Connects to @address, or retries later. */
+static void connect_to(struct outgoing *outgoing, const struct sockaddr *address)
 {
     struct sr_err err = {0};
     struct sr_peers *peers = outgoing->peers;
@@ -250,12 +253,69 @@ void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address)
     outgoing->stream = sr_stream_connect(peers->loop, &target, peers->client_tls,
                                          CONNECT_TIMEOUT_MS, &outgoing_events, outgoing, &err);
     if (outgoing->stream == NULL) {
-        outgoing_retry_later(outgoing, &err);
+        retry_later(outgoing, &err);
         return;
     }
     outgoing->state = OUTGOING_CONNECTING;
     outgoing->member->references++;
     link_input_init(&outgoing->input);
+}
+
+/* A name may have several addresses; each attempt uses the next one. */
+static const struct sockaddr *choose_address(const struct addrinfo *found, unsigned attempt)
+{
+    unsigned count = 0;
+    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
+        count++;
+    }
+    sr_check(count > 0);
+    for (unsigned skip = attempt % count; skip > 0; skip--) {
+        found = found->ai_next;
+    }
+    return found->ai_addr;
+}
+
+/* Discards the result if the member has moved or been removed in the meantime. */
+static void on_resolved(uv_getaddrinfo_t *lookup, int status, struct addrinfo *found)
+{
+    struct outgoing *outgoing = lookup->data;
+    struct sr_peers *peers = outgoing->peers;
+    bool is_wanted = !peers->is_closing && !outgoing->member->is_leaving;
+    if (is_wanted && outgoing->is_moved) {
+        back_off(outgoing);
+    } else if (is_wanted && status == 0) {
+        const struct sockaddr *address = choose_address(found, outgoing->attempts);
+        outgoing->member->host_reached = sr_host_slot(address);
+        connect_to(outgoing, address);
+    } else if (is_wanted) {
+        struct sr_err err;
+        sr_err_set(&err, SR_NETWORK, "failed to resolve %.255s: %s", outgoing->member->address,
+                   uv_strerror(status));
+        retry_later(outgoing, &err);
+    }
+    uv_freeaddrinfo(found);
+    members_unreference(outgoing->member);
+}
+
+/* Resolves the member's host, and then connects or retries later. */
+static void resolve_host(struct outgoing *outgoing)
+{
+    char host[SR_HOST_TEXT_MAX];
+    char port[6];
+    sr_check(sr_address_split(outgoing->member->address, host, port, NULL) == SR_OK);
+    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+    hints.ai_flags = AI_NUMERICSERV;
+    outgoing->state = OUTGOING_RESOLVING;
+    outgoing->is_moved = false;
+    int failure =
+        uv_getaddrinfo(outgoing->peers->loop, &outgoing->lookup, on_resolved, host, port, &hints);
+    if (failure != 0) {
+        struct sr_err err;
+        sr_err_set(&err, SR_NETWORK, "failed to resolve %s: %s", host, uv_strerror(failure));
+        retry_later(outgoing, &err);
+        return;
+    }
+    outgoing->member->references++;
 }
 
 void outgoing_start(struct outgoing *outgoing)
@@ -264,9 +324,9 @@ void outgoing_start(struct outgoing *outgoing)
     struct sockaddr_storage address;
     outgoing->attempts++;
     if (sr_address_numeric(outgoing->member->address, &address, NULL) == SR_OK) {
-        outgoing_connect(outgoing, (struct sockaddr *)&address);
+        connect_to(outgoing, (struct sockaddr *)&address);
     } else {
-        outgoing_resolve(outgoing);
+        resolve_host(outgoing);
     }
 }
 

@@ -5,7 +5,6 @@
  *   peers.c         opens and closes all links, and runs the tick
  *   members.c       the list of other members
  *   outgoing.c      the connection to a member, used for sending
- *   lookup.c        resolves the address for that connection
  *   migration.c     moves that link to a new connection
  *   incoming.c      the connection from a member, used for receiving
  *   link.c          frames and hellos, for both directions
@@ -283,16 +282,6 @@ void outgoing_move(struct outgoing *outgoing);
 void outgoing_connect_now(struct outgoing *outgoing);
 void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns);
 void outgoing_close(struct outgoing *outgoing, bool abort);
-/* Schedules the next attempt after the backoff. */
-void outgoing_wait(struct outgoing *outgoing);
-/* The same, and logs @reason if it is new. */
-void outgoing_retry_later(struct outgoing *outgoing, const struct sr_err *reason);
-/* Connects to @address, or retries later. */
-void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address);
-
-/* lookup.c */
-/* Resolves the member's host, and then connects or retries later. */
-void outgoing_resolve(struct outgoing *outgoing);
 
 /* incoming.c */
 /* @arg: the peers. */

@@ -15,6 +15,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -22,7 +23,6 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/raftlog/internal.h"
-#include "storage/raftlog/listing.h"
 
 #define SEGMENT_BYTES_DEFAULT ((size_t)16 * 1024 * 1024)
 #define SEGMENT_BYTES_MIN     ((size_t)4096)
@@ -39,6 +39,79 @@ struct found {
     uint64_t term_max;
     uint64_t segment_bytes; /* of all files */
 };
+
+/* ---- Listing the directory ---- */
+
+/* The directory's contents. */
+struct listing {
+    uint64_t *numbers; /* of segments, ascending */
+    size_t count;
+    size_t capacity;
+    bool metadata;
+    bool temporary;
+};
+
+static bool parse_name(const char *name, uint64_t *ret)
+{
+    char again[SR_RAFTLOG_NAME_BYTES];
+    uint64_t number = strtoull(name, NULL, 16);
+    sr_raftlog_segment_name(number, again);
+    *ret = number;
+    return number != 0 && strcmp(name, again) == 0;
+}
+
+static void add_name(struct listing *listing, const char *name)
+{
+    uint64_t number = 0;
+    listing->metadata |= strcmp(name, "manifest") == 0;
+    listing->temporary |= strcmp(name, "manifest.tmp") == 0;
+    if (!parse_name(name, &number)) {
+        return;
+    }
+    if (listing->count == listing->capacity) {
+        listing->capacity = listing->capacity == 0 ? 16 : listing->capacity * 2;
+        listing->numbers =
+            sr_realloc(listing->numbers, listing->capacity * sizeof(*listing->numbers));
+    }
+    listing->numbers[listing->count++] = number;
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+    const uint64_t *x = a;
+    const uint64_t *y = b;
+    return (*x > *y) - (*x < *y);
+}
+
+/* Fills @ret, which must be zeroed. The caller frees ret->numbers, even after an error. */
+static int list_directory(struct sr_raftlog *log, struct listing *ret, struct sr_err *err)
+{
+    sr_check(ret->count == 0);
+    int fd = openat(log->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    if (dir == NULL) {
+        int status = sr_err_errno(err, SR_IO, errno, "list the directory");
+        if (fd >= 0) {
+            close(fd);
+        }
+        return status;
+    }
+    struct dirent *entry;
+    errno = 0;
+    while ((entry = readdir(dir)) != NULL) {
+        add_name(ret, entry->d_name);
+        errno = 0;
+    }
+    int failed = errno;
+    closedir(dir);
+    if (failed != 0) {
+        return sr_err_errno(err, SR_IO, failed, "list the directory");
+    }
+    if (ret->count > 0) {
+        qsort(ret->numbers, ret->count, sizeof(*ret->numbers), compare_numbers);
+    }
+    return SR_OK;
+}
 
 /* ---- Verification ---- */
 
@@ -79,7 +152,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
 }
 
 /* Checks segments that are newer than those listed in the vote file. */
-static int check_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
+static int check_unknown_segments(struct sr_raftlog *log, const struct listing *listing,
                                   struct sr_err *err)
 {
     for (size_t i = 0; i < listing->count; i++) {
@@ -98,8 +171,8 @@ static int check_unknown_segments(struct sr_raftlog *log, const struct sr_raftlo
     return SR_OK;
 }
 
-static int check_all(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
-                     struct found *found, struct sr_err *err)
+static int check_all(struct sr_raftlog *log, const struct listing *listing, struct found *found,
+                     struct sr_err *err)
 {
     const struct sr_raftlog_vote *vote = &log->vote;
     int status = sr_raftlog_vote_load(log, &found->vote, err);
@@ -127,7 +200,7 @@ static int check_all(struct sr_raftlog *log, const struct sr_raftlog_listing *li
 
 /* ---- Starting to write ---- */
 
-static int delete_unknown_segments(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
+static int delete_unknown_segments(struct sr_raftlog *log, const struct listing *listing,
                                    struct sr_err *err)
 {
     int status = SR_OK;
@@ -198,7 +271,7 @@ static void trim(struct sr_raftlog *log, uint64_t number, const struct sr_raftlo
     close(fd);
 }
 
-static int start_log(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
+static int start_log(struct sr_raftlog *log, const struct listing *listing,
                      const struct found *found, struct sr_err *err)
 {
     uint64_t newest = log->vote.newest;
@@ -294,13 +367,13 @@ static int open_directory(struct sr_raftlog *log, bool is_read_only, struct sr_e
 int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog **ret,
                     struct sr_raftlog_state *ret_state, struct sr_err *err)
 {
-    struct sr_raftlog_listing listing = {0};
+    struct listing listing = {0};
     struct found found = {0};
     struct sr_raftlog *log = new_log(options);
 
     int status = open_directory(log, options->is_read_only, err);
     if (status == SR_OK) {
-        status = sr_raftlog_list(log, &listing, err);
+        status = list_directory(log, &listing, err);
     }
     if (status == SR_OK) {
         status = check_all(log, &listing, &found, err);

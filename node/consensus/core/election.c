@@ -28,7 +28,6 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
-#include "node/consensus/core/raft_decode.h"
 
 bool sr_core_sole_voter(const struct sr_core *core)
 {

@@ -142,6 +142,11 @@ unsigned sr_core_sendable(const struct sr_core *core, const struct sr_core_peer 
 void sr_core_encode_append(struct sr_core *core, struct sr_core_peer *peer,
                            const struct raft_append_entries *append);
 /* raft_decode.c */
+/* Counts an invalid message from @peer, and logs @reason. */
+void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer,
+                            const char *reason);
+/* Passes @message from @peer to libraft. */
+void sr_core_deliver(struct sr_core *core, struct sr_core_peer *peer, struct raft_message *message);
 void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struct sr_frame *frame);
 
 /* configuration.c */

@@ -16,9 +16,287 @@
  *   ones, and would append entry 1 after entry 20. Everything up to the last snapshot is committed
  *   and so matches the leader's log. The message is trimmed to start after it.
  */
-#include "node/consensus/core/raft_decode.h"
+#include <inttypes.h>
 
+#include "base/alloc.h"
+#include "base/log.h"
 #include "node/consensus/core/internal.h"
+#include "proto/budgets.h"
+
+/* A follower drops new entries while its apply backlog exceeds this multiple of the limits. */
+#define BACKLOG_FACTOR 4
+
+void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer,
+                            const char *reason)
+{
+    sr_count(&core->metrics->rejected_messages, 1);
+    sr_log(SR_LOG_ERROR, "consensus", "peer message rejected",
+           "member=%016" PRIx64 " reason=\"%s\"", peer->id, reason);
+}
+
+void sr_core_deliver(struct sr_core *core, struct sr_core_peer *peer, struct raft_message *message)
+{
+    message->server_id = peer->id;
+    message->server_address = peer->address;
+    core->recv_cb(&core->io, message);
+}
+
+/* ---- AppendEntries ---- */
+
+static const char *check_append(const struct sr_core *core,
+                                const Strongroom__AppendEntries *message, struct sr_bytes payload)
+{
+    struct sr_reader reader = sr_reader_of(payload.data, payload.size);
+    uint64_t term = message->prev_log_term;
+    if (message->term == 0 || term > message->term) {
+        return "AppendEntries: invalid term";
+    }
+    if ((message->prev_log_index == 0) != (term == 0)) {
+        return "AppendEntries: previous index and previous term are inconsistent";
+    }
+    if (message->n_entries > SR_INFLIGHT_ENTRIES_MAX) {
+        return "AppendEntries: too many entries";
+    }
+    if (message->term == raft_current_term(&core->raft) && core->raft.state == RAFT_LEADER) {
+        return "AppendEntries: second leader in this term";
+    }
+    for (size_t i = 0; i < message->n_entries; i++) {
+        const Strongroom__Entry *entry = message->entries[i];
+        struct sr_bytes data = sr_read_bytes(&reader, entry->length);
+        if (entry->term < term || entry->term == 0 || entry->term > message->term) {
+            return "AppendEntries: invalid entry term";
+        }
+        if (entry->type < RAFT_COMMAND || entry->type > RAFT_CHANGE) {
+            return "AppendEntries: invalid entry type";
+        }
+        if (reader.failed || data.size > SR_BATCH_BYTES_MAX) {
+            return "AppendEntries: invalid entry length";
+        }
+        if (entry->type == RAFT_CHANGE && sr_core_configuration_check(data, NULL) != SR_OK) {
+            return "AppendEntries: invalid configuration";
+        }
+        term = entry->term;
+    }
+    return sr_reader_left(&reader) == 0 ? NULL : "AppendEntries: trailing bytes in payload";
+}
+
+/* Whether entry @index is committed here with a term other than @term. */
+static bool conflicts_with_committed(const struct sr_core *core, uint64_t index, uint64_t term)
+{
+    uint64_t ours = index == 0 ? 0 : sr_core_term_of(core, index);
+    return sr_core_is_committed(core, index) && ours != 0 && ours != term;
+}
+
+static bool detect_conflict(struct sr_core *core, struct sr_core_peer *peer,
+                            const Strongroom__AppendEntries *message)
+{
+    if (message->term < raft_current_term(&core->raft) ||
+        !sr_core_guard_enabled(core, SR_GUARD_COMMITTED)) {
+        return false; /* libraft rejects a stale term before it examines the entries */
+    }
+    uint64_t index = message->prev_log_index;
+    uint64_t term = message->prev_log_term;
+    bool found = conflicts_with_committed(core, index, term);
+    for (size_t i = 0; i < message->n_entries && !found; i++) {
+        index++;
+        term = message->entries[i]->term;
+        found = conflicts_with_committed(core, index, term);
+    }
+    if (found) {
+        sr_core_conflict_start(core, peer, index, term);
+    }
+    return found;
+}
+
+static bool overloaded(const struct sr_core *core)
+{
+    size_t entries = 0;
+    size_t bytes = 0;
+    sr_core_backlog(core, &entries, &bytes);
+    return entries > (size_t)BACKLOG_FACTOR * SR_APPLY_ENTRIES_MAX ||
+           bytes > (size_t)BACKLOG_FACTOR * sr_budget(SR_BUDGET_APPLY);
+}
+
+/* Delivers the entries [from, to) of @message as a separate message. libraft requires their data in
+ * one allocation. */
+static void deliver_range(struct sr_core *core, struct sr_core_peer *peer,
+                          const Strongroom__AppendEntries *message, size_t from, size_t to,
+                          struct sr_reader *reader)
+{
+    struct raft_message request = {.type = RAFT_APPEND_ENTRIES};
+    struct raft_append_entries *append = &request.append_entries;
+    append->term = message->term;
+    append->prev_log_index = message->prev_log_index + from;
+    append->prev_log_term = from == 0 ? message->prev_log_term : message->entries[from - 1]->term;
+    append->leader_commit = message->leader_commit;
+    append->n_entries = (unsigned)(to - from);
+    if (to > from) {
+        size_t bytes = 0;
+        for (size_t i = from; i < to; i++) {
+            bytes += message->entries[i]->length;
+        }
+        struct sr_bytes data = sr_read_bytes(reader, bytes);
+        uint8_t *batch = sr_memdup(data.data, data.size);
+        uint8_t *next = batch;
+        append->entries = sr_calloc(to - from, sizeof(*append->entries));
+        for (size_t i = from; i < to; i++) {
+            struct raft_entry *entry = &append->entries[i - from];
+            entry->term = message->entries[i]->term;
+            entry->type = (enum raft_entry_type)message->entries[i]->type;
+            entry->buf.base = next;
+            entry->buf.len = message->entries[i]->length;
+            entry->batch = batch;
+            next += entry->buf.len;
+        }
+    }
+    sr_core_deliver(core, peer, &request);
+}
+
+/* Returns how many entries of @message to skip because libraft has compacted them, or SIZE_MAX if
+ * the message ends before the in-memory log. */
+static size_t count_compacted(const struct sr_core *core, const Strongroom__AppendEntries *message)
+{
+    const struct raft_trail *trail = &core->raft.trail;
+    uint64_t prev = message->prev_log_index;
+    if (prev >= trail->snapshot.index || prev > trail->offset || trail->offset == 0 ||
+        message->term < raft_current_term(&core->raft) ||
+        !sr_core_guard_enabled(core, SR_GUARD_COMPACTED)) {
+        return 0;
+    }
+    uint64_t skip = trail->snapshot.index - prev;
+    return skip <= message->n_entries ? (size_t)skip : SIZE_MAX;
+}
+
+/* Delivers an empty message that starts after the last snapshot, up to which the logs match. */
+static void deliver_known(struct sr_core *core, struct sr_core_peer *peer,
+                          const Strongroom__AppendEntries *message)
+{
+    struct raft_message request = {.type = RAFT_APPEND_ENTRIES};
+    request.append_entries = (struct raft_append_entries){
+        .term = message->term,
+        .prev_log_index = core->raft.trail.snapshot.index,
+        .prev_log_term = core->raft.trail.snapshot.term,
+        .leader_commit = message->leader_commit,
+    };
+    sr_core_deliver(core, peer, &request);
+}
+
+/* Delivers the commit index before a new configuration. libraft records a configuration as
+ * committed only if no newer one has arrived, and would otherwise revert too far if the new one
+ * were truncated. */
+static void commit_before_change(struct sr_core *core, struct sr_core_peer *peer,
+                                 const Strongroom__AppendEntries *message, size_t from, size_t end,
+                                 struct sr_reader *reader)
+{
+    uint64_t prev = message->prev_log_index + from;
+    uint64_t term = from == 0 ? message->prev_log_term : message->entries[from - 1]->term;
+    if (from < end && message->entries[from]->type == RAFT_CHANGE && prev > 0 &&
+        core->raft.commit_index < prev && core->raft.commit_index < message->leader_commit &&
+        sr_core_term_of(core, prev) == term && sr_core_guard_enabled(core, SR_GUARD_COMMIT_FIRST)) {
+        deliver_range(core, peer, message, from, from, reader);
+    }
+}
+
+/* Validates @message, whose entry data is in @payload, and delivers what libraft can accept. */
+static void decode_append(struct sr_core *core, struct sr_core_peer *peer,
+                          const Strongroom__AppendEntries *message, struct sr_bytes payload)
+{
+    const char *reason = check_append(core, message, payload);
+    if (reason != NULL) {
+        sr_core_reject_message(core, peer, reason);
+        return;
+    }
+    if (core->rollback.is_waiting || detect_conflict(core, peer, message)) {
+        return;
+    }
+    peer->append_term = message->term;
+    peer->was_commit_only =
+        message->n_entries == 0 && message->leader_commit > core->raft.commit_index;
+    if (message->term >= raft_current_term(&core->raft)) {
+        core->leader_contact_ms = core->now_ms;
+    }
+    struct sr_reader reader = sr_reader_of(payload.data, payload.size);
+    size_t from = count_compacted(core, message);
+    if (from == SIZE_MAX) {
+        deliver_known(core, peer, message);
+        return;
+    }
+    for (size_t i = 0; i < from; i++) {
+        (void)sr_read_bytes(&reader, message->entries[i]->length);
+    }
+    size_t end = overloaded(core) ? from : message->n_entries;
+    do {
+        /* libraft records a configuration at the index of the message's first entry. */
+        size_t to = from + 1;
+        while (to < end && (message->entries[to]->type != RAFT_CHANGE ||
+                            !sr_core_guard_enabled(core, SR_GUARD_SPLIT_CHANGE))) {
+            to++;
+        }
+        to = to < end ? to : end;
+        commit_before_change(core, peer, message, from, end, &reader);
+        deliver_range(core, peer, message, from, to, &reader);
+        from = to;
+    } while (from < end && !core->failed);
+}
+
+/* Detects that @peer may have lost entries that it acknowledged in this term. libraft treats its
+ * response as stale and sends nothing more, so @peer catches up from the on-disk log. */
+static void detect_lost_entries(struct sr_core *core, struct sr_core_peer *peer,
+                                const Strongroom__AppendEntriesResult *message)
+{
+    raft_index match = 0;
+    if (message->rejected != 0 && raft_match_index(&core->raft, peer->id, &match) == 0 &&
+        message->last_log_index < match) {
+        peer->lost = match;
+    }
+    if (message->last_log_index < peer->lost) {
+        sr_core_catch_up_wanted(core, peer);
+    } else {
+        peer->lost = 0;
+    }
+}
+
+/* Validates and delivers a follower's response. */
+static void decode_append_result(struct sr_core *core, struct sr_core_peer *peer,
+                                 const Strongroom__AppendEntriesResult *message)
+{
+    uint64_t term = raft_current_term(&core->raft);
+    if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
+        sr_core_reject_message(core, peer, "AppendEntries result: invalid term or features");
+        return;
+    }
+    if (message->term == term && message->rejected != 0 &&
+        message->last_log_index >= message->rejected) {
+        sr_core_reject_message(core, peer,
+                               "AppendEntries result: last index is not below the rejected index");
+        return;
+    }
+    if (message->term == term && sr_core_is_leader(core)) {
+        peer->responded_ms = core->now_ms;
+        peer->impaired = message->impaired;
+        if (message->rejected != 0 || message->last_log_index >= peer->sent_last) {
+            peer->sent_last = 0; /* nothing is in flight any more */
+        }
+        sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
+        if (message->rejected == 0) {
+            sr_core_rollback_record(peer, term, message->last_log_index);
+        }
+        detect_lost_entries(core, peer, message);
+    }
+    if (message->term > term && sr_core_is_leader(core)) {
+        sr_core_election_higher_term(core, peer->id, message->term);
+    }
+    struct raft_message result = {.type = RAFT_APPEND_ENTRIES_RESULT};
+    result.append_entries_result = (struct raft_append_entries_result){
+        .version = 2,
+        .term = message->term,
+        .rejected = message->rejected,
+        .last_log_index = message->last_log_index,
+        .features = (unsigned short)message->features,
+        .capacity = (unsigned short)message->capacity,
+    };
+    sr_core_deliver(core, peer, &result);
+}
 
 /* ---- elections ---- */
 
@@ -136,10 +414,10 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
     }
     switch (envelope->message_case) {
     case STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES:
-        sr_core_decode_append(core, peer, envelope->append_entries, frame->payload);
+        decode_append(core, peer, envelope->append_entries, frame->payload);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES_RESULT:
-        sr_core_decode_append_result(core, peer, envelope->append_entries_result);
+        decode_append_result(core, peer, envelope->append_entries_result);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE:
         decode_vote(core, peer, envelope->request_vote);

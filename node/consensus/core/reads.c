@@ -23,7 +23,6 @@
  * reads are therefore restarted when the term or leader changes.
  */
 #include "node/consensus/core/internal.h"
-#include "node/consensus/core/reads_internal.h"
 
 /* Delay after the presumed leader rejects a request. */
 #define RETRY_MS 20
@@ -56,8 +55,8 @@ void sr_core_reads_applied(struct sr_core *core)
     }
 }
 
-void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
-                             const Strongroom__ReadIndexReply *reply)
+/* Assigns @index to all reads of the round. @reply is the leader's, or NULL on the leader. */
+static void set_index(struct sr_core *core, uint64_t index, const Strongroom__ReadIndexReply *reply)
 {
     sr_check(core->reads.is_in_flight);
     struct sr_core_reads *reads = &core->reads;
@@ -77,7 +76,8 @@ void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
     sr_core_reads_applied(core);
 }
 
-void sr_core_reads_abort_round(struct sr_core *core)
+/* Requeues the reads of a failed round. */
+static void abort_round(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
     if (reads->is_in_flight) {
@@ -85,6 +85,202 @@ void sr_core_reads_abort_round(struct sr_core *core)
     }
     reads->is_in_flight = false;
     sr_core_list_prepend(&reads->waiting, &reads->in_flight);
+}
+
+/* ---- rounds on the leader ---- */
+
+static void send_reply(struct sr_core *core, struct sr_core_peer *peer,
+                       Strongroom__ReadIndexReply *reply)
+{
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX_REPLY;
+    envelope.read_index_reply = reply;
+    sr_core_send(core, peer, &envelope, NULL, 0);
+}
+
+/* Rejects request @round of @peer. */
+static void reject_request(struct sr_core *core, struct sr_core_peer *peer, uint64_t round)
+{
+    Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
+    reply.round = round;
+    reply.rejected = true;
+    send_reply(core, peer, &reply);
+}
+
+static uint64_t read_index(struct sr_core *core)
+{
+    uint64_t commit = raft_commit_index(&core->raft);
+    uint64_t floor = sr_core_guard_enabled(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
+    return floor > commit ? floor : commit;
+}
+
+static void send_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
+{
+    sr_check(peer->read_in_flight);
+    Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
+    reply.round = peer->read_round;
+    struct sr_buf *left = peer->leases_in_flight.ids;
+    sr_core_lease_queries_resolve(core, &peer->leases_in_flight);
+    if (left[0].size + left[1].size > 0) {
+        /* The leases were just looked up, so the index must cover everything applied by now.
+         * Otherwise the follower could mistake a lease that was just removed for one just
+         * granted. */
+        index = read_index(core);
+    }
+    reply.index = index;
+    reply.queried = (uint64_t *)(void *)left[0].data;
+    reply.n_queried = left[0].size / sizeof(uint64_t);
+    reply.renewed = (uint64_t *)(void *)left[1].data;
+    reply.n_renewed = left[1].size / sizeof(uint64_t);
+    sr_core_commits_await(peer, index);
+    send_reply(core, peer, &reply);
+    peer->read_in_flight = false;
+}
+
+/* Probes the voters that have not confirmed the term in this round, unless they are skipped. */
+static void probe_voters(struct sr_core *core)
+{
+    sr_check(core->reads.is_in_flight && core->reads.round_leader == 0);
+    Strongroom__TermProbe message = STRONGROOM__TERM_PROBE__INIT;
+    message.round = core->reads.round;
+    message.term = core->reads.term;
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
+    envelope.term_probe = &message;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        if (!peer->term_confirmed && !peer->skip_probe && sr_core_is_voter(core, peer->id)) {
+            sr_core_send(core, peer, &envelope, NULL, 0);
+        }
+    }
+    core->reads.sent_ms = core->now_ms;
+}
+
+static bool has_waiters(const struct sr_core *core)
+{
+    bool waits = core->reads.waiting.head != NULL;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        waits = waits || core->peers[i].read_waiting;
+    }
+    return waits;
+}
+
+/* Moves the peer's waiting request, if any, into the current round. */
+static void take_request(struct sr_core_peer *peer)
+{
+    peer->read_in_flight = peer->read_waiting;
+    peer->read_round = peer->read_round_waiting;
+    if (peer->read_waiting) {
+        struct sr_core_lease_queries before = peer->leases_in_flight;
+        peer->leases_in_flight = peer->leases_waiting;
+        peer->leases_waiting = before;
+    }
+    peer->read_waiting = false;
+}
+
+static void start_round(struct sr_core *core)
+{
+    struct sr_core_reads *reads = &core->reads;
+    sr_check(!reads->is_in_flight && reads->in_flight.head == NULL); /* one round at a time */
+    reads->is_in_flight = true;
+    reads->round_leader = 0;
+    reads->round++;
+    reads->term = raft_current_term(&core->raft);
+    reads->index = read_index(core);
+    reads->started_ms = core->now_ms;
+    reads->in_flight = reads->waiting;
+    reads->waiting = (struct sr_core_list){0};
+    for (size_t i = 0; i < core->peer_count; i++) {
+        core->peers[i].term_confirmed = false;
+        take_request(&core->peers[i]);
+    }
+    sr_count(&core->metrics->read_rounds, 1);
+    probe_voters(core);
+}
+
+/* Whether this node forms a quorum with @requester or, if that is NULL, with the voters that
+ * confirmed this round. */
+static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requester)
+{
+    const struct raft_configuration *conf = &core->raft.configuration;
+    unsigned voters = 0;
+    unsigned confirmed = 0;
+    for (unsigned i = 0; i < conf->n; i++) {
+        if (conf->servers[i].role != RAFT_VOTER) {
+            continue;
+        }
+        struct sr_core_peer *peer = sr_core_peer(core, conf->servers[i].id);
+        voters++;
+        confirmed += peer == NULL        ? conf->servers[i].id == core->options.self
+                     : requester != NULL ? peer == requester
+                                         : peer->term_confirmed;
+    }
+    return confirmed > voters / 2 || !sr_core_guard_enabled(core, SR_GUARD_READ_ROUND);
+}
+
+/* Rejects the pending requests of all peers. */
+static void reject_peers(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        if (peer->read_in_flight) {
+            reject_request(core, peer, peer->read_round);
+        }
+        if (peer->read_waiting) {
+            reject_request(core, peer, peer->read_round_waiting);
+        }
+        peer->read_in_flight = false;
+        peer->read_waiting = false;
+    }
+}
+
+static void finish_round(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        if (peer->read_in_flight) {
+            send_index(core, peer, core->reads.index);
+        }
+        peer->skip_probe = !peer->term_confirmed;
+    }
+    set_index(core, core->reads.index, NULL);
+}
+
+static void respond_without_round(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        if (peer->read_waiting && peer->read_term_waiting == raft_current_term(&core->raft) &&
+            has_quorum(core, peer)) {
+            take_request(peer);
+            send_index(core, peer, read_index(core));
+        }
+    }
+}
+
+/* On the leader: finishes a confirmed round, and starts one if reads are waiting. */
+static void leader_step(struct sr_core *core)
+{
+    sr_check(sr_core_is_leader(core));
+    struct sr_core_reads *reads = &core->reads;
+    /* sr_core_leadership_update ran earlier in this iteration, so floor is of this term. */
+    if (reads->is_in_flight && reads->term != raft_current_term(&core->raft)) {
+        abort_round(core);
+        reject_peers(core);
+    }
+    respond_without_round(core);
+    for (;;) {
+        if (reads->is_in_flight && !has_quorum(core, NULL)) {
+            return;
+        }
+        if (reads->is_in_flight) {
+            finish_round(core);
+        }
+        if (!has_waiters(core)) {
+            return;
+        }
+        start_round(core);
+    }
 }
 
 /* ---- rounds on a follower ---- */
@@ -141,7 +337,7 @@ static void follower_step(struct sr_core *core)
 void sr_core_reads_step(struct sr_core *core)
 {
     if (sr_core_is_leader(core)) {
-        sr_core_reads_leader_step(core);
+        leader_step(core);
     } else {
         follower_step(core);
     }
@@ -155,7 +351,7 @@ void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *pee
 {
     uint64_t round = message->round;
     if (!sr_core_is_leader(core)) {
-        sr_core_reads_reject(core, peer, round);
+        reject_request(core, peer, round);
         return;
     }
     if (peer->read_in_flight && peer->read_round == round) {
@@ -175,11 +371,11 @@ void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     if (reply->rejected || !sr_core_leases_reply_is_complete(core, reply)) {
-        sr_core_reads_abort_round(core);
+        abort_round(core);
         reads->retry_after_ms = core->now_ms + RETRY_MS;
         return;
     }
-    sr_core_reads_set_index(core, reply->index, reply);
+    set_index(core, reply->index, reply);
 }
 
 /* Responds immediately, in order with libraft's messages. The term is already durable. */
@@ -214,17 +410,17 @@ void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer 
 
 void sr_core_reads_term_changed(struct sr_core *core)
 {
-    sr_core_reads_abort_round(core);
+    abort_round(core);
     sr_core_list_prepend(&core->reads.waiting, &core->reads.ready);
     core->reads.ready_index = 0;
-    sr_core_reads_reject_peers(core);
+    reject_peers(core);
     core->reads.retry_after_ms = 0;
 }
 
 void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
 {
     if (core->reads.is_in_flight && core->reads.round_leader == member) {
-        sr_core_reads_abort_round(core);
+        abort_round(core);
     }
 }
 
@@ -254,7 +450,7 @@ void sr_core_reads_tick(struct sr_core *core)
         core->peers[i].skip_probe = false;
     }
     if (reads->is_in_flight && reads->round_leader == 0 && sr_core_is_leader(core)) {
-        sr_core_reads_probe(core);
+        probe_voters(core);
     } else if (reads->is_in_flight && leader != NULL) {
         send_read_index(core, leader);
     }

@@ -17,7 +17,6 @@
 
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
-#include "node/consensus/core/raft_decode.h"
 
 #define REPORT_INTERVAL_MS  1000
 #define WARNING_INTERVAL_MS 5000
