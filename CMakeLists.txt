@@ -23,11 +23,20 @@ endforeach()
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-foreach(package libuv openssl lmdb libprotobuf-c libnghttp2 libmicrohttpd gnutls libcurl expat libzstd zlib libargon2 libcrypt
+foreach(package libuv openssl lmdb libprotobuf-c libnghttp2 libcurl expat libzstd zlib libargon2 libcrypt
         jansson libisal libarchive libdw raft)
     pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
-find_library(HTTP_PARSER http_parser REQUIRED) # it has no .pc file
+pkg_check_modules(libmicrohttpd IMPORTED_TARGET libmicrohttpd) # optional: only the care example uses it
+pkg_check_modules(libllhttp IMPORTED_TARGET libllhttp>=9.2)
+add_library(sr_http_parser INTERFACE)
+if(libllhttp_FOUND)
+    target_link_libraries(sr_http_parser INTERFACE PkgConfig::libllhttp)
+    target_compile_definitions(sr_http_parser INTERFACE SR_HAVE_LLHTTP)
+else() # Debian 12
+    find_library(HTTP_PARSER http_parser REQUIRED) # it has no .pc file
+    target_link_libraries(sr_http_parser INTERFACE ${HTTP_PARSER})
+endif()
 if(raft_VERSION VERSION_LESS 0.22)
     message(FATAL_ERROR "libraft ${raft_VERSION} is too old: before 0.22 it commits entries of "
         "older terms by counting replicas, which can lose acknowledged writes. "

@@ -65,11 +65,6 @@ static void explain(void *arg, struct sr_buf *page)
     sr_buf_append(page, "\n", 1);
 }
 
-static int renew_admin(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err)
-{
-    return sr_admin_renew_tls(arg, bundle, err);
-}
-
 static struct sr_tls_files tls_of(const struct bootstrap *bootstrap, enum sr_port port)
 {
     return (struct sr_tls_files){.port = sr_certificates_port(bootstrap->certificates, port)};
@@ -104,8 +99,7 @@ static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
     if (sr_admin_start(&options, &bootstrap->admin, err) != SR_OK) {
         return sr_err_prefix(err, "admin port");
     }
-    struct sr_certificates_owner owner = {.renew_admin = renew_admin, .arg = bootstrap->admin};
-    sr_certificates_start(bootstrap->certificates, &owner);
+    sr_certificates_start(bootstrap->certificates, &(struct sr_certificates_owner){0});
     return SR_OK;
 }
 

@@ -5,7 +5,7 @@
  */
 #include "base/check.h"
 #include "node/admin/admin.h"
-#include "node/admin/client_pages.h"
+#include "node/admin/pages.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
 #include "node/api/auth/password_rules.h"

@@ -55,14 +55,8 @@ static void audit_bundle(void *node, enum sr_port port, const struct sr_tls_bund
     sr_arena_close(&arena);
 }
 
-static int renew_admin(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err)
-{
-    return sr_admin_renew_tls(((struct sr_node *)arg)->admin, bundle, err);
-}
-
 void sr_node_watch_tls(struct sr_node *node)
 {
-    struct sr_certificates_owner owner = {
-        .renew_admin = renew_admin, .on_reloaded = audit_bundle, .arg = node};
+    struct sr_certificates_owner owner = {.on_reloaded = audit_bundle, .arg = node};
     sr_certificates_start(node->certificates, &owner);
 }

@@ -79,9 +79,6 @@ int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret
                    struct sr_err *err);
 /* The port that it listens on. If the options say 0, the system has chosen one. */
 unsigned sr_admin_port(const struct sr_admin *admin);
-/* Use @bundle, and close the connections that are open. If it cannot be used, nothing
- * changes. One thread at a time; requests may be served meanwhile. */
-int sr_admin_renew_tls(struct sr_admin *admin, struct sr_tls_bundle *bundle, struct sr_err *err);
 void sr_admin_stop(struct sr_admin *admin); /* NULL is fine */
 
 #endif

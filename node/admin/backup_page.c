@@ -1,19 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Backups in /status. Every node shows what the catalogue says, so one node that is
- * left is enough to know it. What a node does itself is counted there, and only that node shows it.
+ * Reports backups and restore tests in /status and /metrics. Every node reports the replicated
+ * backup catalog, so one reachable node is enough. Counters cover only this node's own work.
  */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/json.h"
-#include "node/admin/backup_page.h"
+#include "node/admin/exposition.h"
+#include "node/admin/metrics_page.h"
+#include "node/admin/status_page.h"
 #include "storage/state/backup/backups.h"
 
-bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_page *ret)
+struct view {
+    struct sr_backup_scheduler_view view;
+    Strongroom__BackupCatalog *catalog;
+    uint64_t cluster_id;
+};
+
+/* Returns false if backups are not configured or there is no catalog. Always call close_view. */
+static bool open_view(const struct sr_admin_options *node, struct view *ret)
 {
-    *ret = (struct sr_backup_page){.now_ms = sr_clock_wall_ms(), .cluster_id = node->cluster_id};
+    *ret = (struct view){.cluster_id = node->cluster_id};
     if (node->backup_status != NULL) {
         node->backup_status(node->arg, &ret->view);
     }
@@ -23,28 +30,49 @@ bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_p
     return ret->catalog != NULL;
 }
 
-void sr_backup_page_close(struct sr_backup_page *backup)
+static void close_view(struct view *backup)
 {
     if (backup->catalog != NULL) {
         strongroom__backup_catalog__free_unpacked(backup->catalog, NULL);
     }
 }
 
-void sr_backup_page_count(const struct sr_backup_page *backup, const char *target,
-                          size_t *ret_count, size_t *ret_untested)
+struct counts {
+    unsigned stored, untested, missing;
+};
+
+/* Counts the full backups at @target. */
+static struct counts count_backups(const struct view *backup, const char *target)
 {
-    *ret_count = 0;
-    *ret_untested = 0;
+    struct counts counts = {0};
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
         const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
         if (strcmp(entry->target, target) == 0) {
-            (*ret_count)++;
-            *ret_untested += entry->test_passed ? 0 : 1;
+            counts.stored++;
+            counts.untested += !entry->test_passed;
+            counts.missing += entry->missing_ms != 0;
         }
     }
+    return counts;
 }
 
-static void put_chain(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+/* Returns the full backup at @target that was tested most recently, or NULL. */
+static const Strongroom__BackupEntry *last_tested(const struct view *backup, const char *target)
+{
+    const Strongroom__BackupEntry *found = NULL;
+    for (size_t i = 0; i < backup->catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
+        if (strcmp(entry->target, target) == 0 && entry->tested_ms > 0 &&
+            (found == NULL || entry->tested_ms >= found->tested_ms)) {
+            found = entry;
+        }
+    }
+    return found;
+}
+
+/* ---- /status ---- */
+
+static void put_chain(const struct view *backup, const struct sr_backup_target *target,
                       enum sr_archive_kind kind, struct sr_json *json)
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(backup->catalog, target->name, kind);
@@ -67,24 +95,39 @@ static void put_chain(const struct sr_backup_page *backup, const struct sr_backu
     sr_json_end(json, '}');
 }
 
-static void put_target(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+static void put_last_test(const struct view *backup, const struct sr_backup_target *target,
+                          struct sr_json *json)
+{
+    const Strongroom__BackupEntry *last = last_tested(backup, target->name);
+    sr_json_begin(json, "restore_test", '{');
+    sr_json_bool(json, "in_progress",
+                 target->tests != NULL && sr_gauge_read(&target->tests->in_progress) != 0);
+    if (last != NULL) {
+        sr_json_number(json, "sequence", last->sequence);
+        sr_json_bool(json, "success", last->test_passed);
+        sr_json_number(json, "finished_ms", last->tested_ms);
+        sr_json_number(json, "duration_ms", last->test_duration_ms);
+        sr_json_text(json, "failure", last->test_failure);
+    }
+    sr_json_end(json, '}');
+}
+
+static void put_target(const struct view *backup, const struct sr_backup_target *target,
                        struct sr_json *json)
 {
     const Strongroom__BackupEntry *tested = sr_backup_newest(backup->catalog, target->name, true);
-    size_t count = 0;
-    size_t untested = 0;
-    sr_backup_page_count(backup, target->name, &count, &untested);
+    struct counts counts = count_backups(backup, target->name);
     sr_json_line(json, "  ");
     sr_json_begin(json, NULL, '{');
     sr_json_text(json, "name", target->name);
     sr_json_text(json, "region", target->region);
-    sr_json_number(json, "count", count);
-    sr_json_number(json, "untested", untested);
+    sr_json_number(json, "count", counts.stored);
+    sr_json_number(json, "untested", counts.untested);
     sr_json_number(json, "last_test_success_ms", tested == NULL ? 0 : tested->tested_ms);
     sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->incremental->lag_ms));
     sr_json_integer(json, "lag_revisions",
                     (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
-    sr_restore_tests_page(backup, target, json);
+    put_last_test(backup, target, json);
     put_chain(backup, target, SR_ARCHIVE_FULL, json);
     put_chain(backup, target, SR_ARCHIVE_INCREMENTAL, json);
     sr_json_end(json, '}');
@@ -92,11 +135,11 @@ static void put_target(const struct sr_backup_page *backup, const struct sr_back
 
 void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
 {
-    struct sr_backup_page backup;
+    struct view backup;
     sr_json_line(json, " ");
-    if (!sr_backup_page_open(node, &backup)) {
+    if (!open_view(node, &backup)) {
         sr_json_null(json, "backup");
-        sr_backup_page_close(&backup);
+        close_view(&backup);
         return;
     }
     sr_json_begin(json, "backup", '{');
@@ -108,5 +151,190 @@ void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
     }
     sr_json_end(json, ']');
     sr_json_end(json, '}');
-    sr_backup_page_close(&backup);
+    close_view(&backup);
+}
+
+/* ---- /metrics ---- */
+
+/* The series that a metric has for each target. All but TARGET have the label "type". */
+enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
+
+/* X(id, kind, scope, name, help) */
+#define METRICS(X)                                                                                 \
+    X(LAST_SUCCESS, GAUGE, BOTH, "backup_last_success_timestamp_seconds",                          \
+      "Time of the last successful backup; 0 if none.")                                            \
+    X(LAST_SIZE, GAUGE, BOTH, "backup_last_size_bytes", "Size of the last backup.")                \
+    X(LAST_DURATION, GAUGE, BOTH, "backup_last_duration_seconds", "Duration of the last backup.")  \
+    X(IN_PROGRESS, GAUGE, BOTH, "backup_in_progress", "Whether this node is running a backup.")    \
+    X(COMPLETED, COUNTER, BOTH, "backup_completed_total", "Backups completed by this node.")       \
+    X(UPLOADED, COUNTER, BOTH, "backup_uploaded_bytes_total", "Bytes uploaded by this node.")      \
+    X(TAKEOVERS, COUNTER, BOTH, "backup_takeovers_total",                                          \
+      "Backups taken over from members whose claim expired.")                                      \
+    X(DETECTED, COUNTER, BOTH, "backup_missing_detected_total",                                    \
+      "Times that this node found a backup missing from the target.")                              \
+    X(LAG, GAUGE, INCREMENTAL, "backup_lag_seconds",                                               \
+      "Age of the oldest write that is not backed up; 0 if none.")                                 \
+    X(LAG_REVISIONS, GAUGE, INCREMENTAL, "backup_lag_revisions", "Revisions not yet backed up.")   \
+    X(STORED, GAUGE, FULL, "backup_full_stored", "Full backups at the target.")                    \
+    X(UNTESTED, GAUGE, FULL, "backup_full_untested",                                               \
+      "Full backups that have not passed a restore test.")                                         \
+    X(MISSING, GAUGE, FULL, "backup_full_missing",                                                 \
+      "Full backups that disappeared from the target in the last week.")                           \
+    X(PREFIX_CONFLICT, GAUGE, FULL, "backup_prefix_conflict",                                      \
+      "Whether another cluster uses the default prefix, so that backups go to another one.")       \
+    X(TEST_LAST_SUCCESS, GAUGE, FULL, "restore_test_last_success_timestamp_seconds",               \
+      "Time of the last successful restore test; 0 if none.")                                      \
+    X(TEST_DURATION, GAUGE, FULL, "restore_test_duration_seconds",                                 \
+      "Duration of the last successful restore test.")                                             \
+    X(TEST_RESULT, GAUGE, TARGET, "restore_test_last_successful",                                  \
+      "Whether the last restore test succeeded.")                                                  \
+    X(TEST_IN_PROGRESS, GAUGE, TARGET, "restore_test_in_progress",                                 \
+      "Whether this node is running a restore test.")                                              \
+    X(TEST_SUCCESSES, COUNTER, TARGET, "restore_test_successes_total",                             \
+      "Successful restore tests on this node.")                                                    \
+    X(TEST_IMPORTED, COUNTER, TARGET, "restore_test_imported_total",                               \
+      "Restore test results that this node imported from other machines.")                         \
+    X(TEST_FETCHED, COUNTER, TARGET, "restore_test_fetched_bytes_total",                           \
+      "Bytes downloaded by restore tests on this node.")
+
+enum metric {
+#define X(id, kind, scope, name, help) id,
+    METRICS(X)
+#undef X
+        METRIC_COUNT
+};
+
+static const struct {
+    enum sr_family_kind kind;
+    enum scope scope;
+    const char *name;
+    const char *help;
+} metrics[] = {
+#define X(id, kind, scope, name, help) {SR_FAMILY_##kind, scope, name, help},
+    METRICS(X)
+#undef X
+};
+
+static const struct sr_backup_job_metrics *job_of(const struct sr_backup_target *target,
+                                                  enum scope scope)
+{
+    return scope == INCREMENTAL ? target->incremental : target->full;
+}
+
+/* Computes all metrics of one series. A negative value means that the series is omitted. */
+static void compute(const struct view *backup, const struct sr_backup_target *target,
+                    enum scope scope, double ret[METRIC_COUNT])
+{
+    const struct sr_backup_job_metrics *job = job_of(target, scope);
+    const struct sr_restore_test_metrics *tests = target->tests;
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(backup->catalog, target->name,
+                        scope == INCREMENTAL ? SR_ARCHIVE_INCREMENTAL : SR_ARCHIVE_FULL);
+    const Strongroom__BackupEntry *newest =
+        scope == FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
+    const Strongroom__BackupEntry *passed = sr_backup_newest(backup->catalog, target->name, true);
+    const Strongroom__BackupEntry *tested = last_tested(backup, target->name);
+    struct counts counts = count_backups(backup, target->name);
+    ret[LAST_SUCCESS] = chain == NULL ? 0 : (double)chain->finished_ms / 1000;
+    ret[LAST_SIZE] =
+        newest != NULL ? (double)newest->size : (double)sr_gauge_read(&job->last_bytes);
+    ret[LAST_DURATION] = newest != NULL && newest->finished_ms > newest->started_ms
+                             ? (double)(newest->finished_ms - newest->started_ms) / 1000
+                             : (double)sr_gauge_read(&job->last_duration_ms) / 1000;
+    ret[IN_PROGRESS] = (double)sr_gauge_read(&job->in_progress);
+    ret[COMPLETED] = (double)sr_counter_read(&job->completed);
+    ret[UPLOADED] = (double)sr_counter_read(&job->uploaded_bytes);
+    ret[TAKEOVERS] = (double)sr_counter_read(&job->takeovers);
+    ret[DETECTED] = (double)sr_counter_read(&job->missing_detected);
+    ret[LAG] = (double)sr_gauge_read(&job->lag_ms) / 1000;
+    ret[LAG_REVISIONS] = (double)sr_gauge_read(&job->lag_revisions);
+    ret[STORED] = counts.stored;
+    ret[UNTESTED] = counts.untested;
+    ret[MISSING] = counts.missing;
+    ret[PREFIX_CONFLICT] = sr_backup_prefix_id(backup->catalog, target->name, backup->cluster_id) !=
+                           backup->cluster_id;
+    ret[TEST_LAST_SUCCESS] = passed == NULL ? 0 : (double)passed->tested_ms / 1000;
+    ret[TEST_DURATION] = passed == NULL ? -1 : (double)passed->test_duration_ms / 1000;
+    ret[TEST_RESULT] = tested == NULL ? -1 : tested->test_passed != 0;
+    ret[TEST_IN_PROGRESS] = tests == NULL ? -1 : (double)sr_gauge_read(&tests->in_progress);
+    ret[TEST_SUCCESSES] = tests == NULL ? -1 : (double)sr_counter_read(&tests->passed);
+    ret[TEST_IMPORTED] = tests == NULL ? -1 : (double)sr_counter_read(&tests->imported);
+    ret[TEST_FETCHED] = tests == NULL ? -1 : (double)sr_counter_read(&tests->fetched_bytes);
+}
+
+/* @reason may be NULL. */
+static void put_series(struct sr_buf *page, const char *name, const char *target, enum scope scope,
+                       const char *reason, double value)
+{
+    struct sr_buf labels = {0};
+    sr_labels_add(&labels, "target", target);
+    if (scope != TARGET) {
+        sr_labels_add(&labels, "type", scope == FULL ? "full" : "incremental");
+    }
+    if (reason != NULL) {
+        sr_labels_add(&labels, "reason", reason);
+    }
+    sr_exposition_real(page, name, (const char *)labels.data, value);
+    sr_buf_close(&labels);
+}
+
+static void put_metrics(const struct view *backup, struct sr_buf *page)
+{
+    const struct sr_backup_target *targets = backup->view.targets;
+    double values[SR_BACKUP_TARGETS_MAX][2][METRIC_COUNT];
+    for (unsigned i = 0; i < backup->view.count; i++) {
+        compute(backup, &targets[i], FULL, values[i][0]);
+        compute(backup, &targets[i], INCREMENTAL, values[i][1]);
+    }
+    for (enum metric k = 0; k < METRIC_COUNT; k++) {
+        sr_exposition_header(page, metrics[k].name, metrics[k].help, metrics[k].kind);
+        for (unsigned i = 0; i < backup->view.count; i++) {
+            for (enum scope scope = TARGET; scope <= INCREMENTAL; scope *= 2) {
+                double value = values[i][scope == INCREMENTAL][k];
+                if ((metrics[k].scope & scope) != 0 && value >= 0) {
+                    put_series(page, metrics[k].name, targets[i].name, scope, NULL, value);
+                }
+            }
+        }
+    }
+}
+
+static void put_failures(const struct view *backup, struct sr_buf *page)
+{
+    const struct sr_backup_target *targets = backup->view.targets;
+    const char *name = "backup_failures_total";
+    sr_exposition_header(page, name, "Failed backups on this node, by reason.", SR_FAMILY_COUNTER);
+    for (unsigned i = 0; i < backup->view.count; i++) {
+        for (enum scope scope = FULL; scope <= INCREMENTAL; scope *= 2) {
+            for (enum sr_backup_job_reason k = 0; k < SR_BACKUP_JOB_REASON_COUNT; k++) {
+                put_series(page, name, targets[i].name, scope, sr_backup_job_reason_text(k),
+                           (double)sr_counter_read(&job_of(&targets[i], scope)->failed[k]));
+            }
+        }
+    }
+    name = "restore_test_failures_total";
+    sr_exposition_header(page, name, "Failed restore tests on this node, by reason.",
+                         SR_FAMILY_COUNTER);
+    for (unsigned i = 0; i < backup->view.count; i++) {
+        const struct sr_restore_test_metrics *tests = targets[i].tests;
+        for (enum sr_restore_test_reason k = 0; tests != NULL && k < SR_RESTORE_TEST_REASON_COUNT;
+             k++) {
+            put_series(page, name, targets[i].name, TARGET, sr_restore_test_reason_text(k),
+                       (double)sr_counter_read(&tests->failed[k]));
+        }
+    }
+}
+
+void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page)
+{
+    struct view backup;
+    if (open_view(node, &backup)) {
+        put_metrics(&backup, page);
+        put_failures(&backup, page);
+        sr_exposition_header(page, "backup_next_timestamp_seconds",
+                             "Time of the next scheduled full backup.", SR_FAMILY_GAUGE);
+        sr_exposition_real(page, "backup_next_timestamp_seconds", "",
+                           (double)backup.view.next_ms / 1000);
+    }
+    close_view(&backup);
 }

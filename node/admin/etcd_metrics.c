@@ -2,7 +2,7 @@
  *
  * Gives numbers of ours the names that dashboards for etcd ask for.
  */
-#include "node/admin/etcd_metrics.h"
+#include "node/admin/metrics_page.h"
 
 #include "node/admin/exposition.h"
 

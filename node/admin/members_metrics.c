@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "node/admin/exposition.h"
-#include "node/admin/members_page.h"
 #include "node/admin/members_view.h"
+#include "node/admin/metrics_page.h"
 #include "node/cluster/member_health.h"
 #include "proto/member.h"
 

@@ -13,9 +13,7 @@
 #include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/admin/etcd_metrics.h"
 #include "node/admin/exposition.h"
-#include "node/admin/members_page.h"
 #include "proto/limits.h"
 #include "storage/mvcc/lease/leases.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * GET /metrics: all metrics of the node, for Prometheus. docs/operations explains them.
+ * Builds GET /metrics in the Prometheus text format. All functions append to @page, on any thread.
  */
 #ifndef SR_NODE_ADMIN_METRICS_PAGE_H
 #define SR_NODE_ADMIN_METRICS_PAGE_H
@@ -10,16 +10,16 @@
 
 void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page);
 
-/* The metrics about the client port. */
+/* The sections of that page. */
+void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page);
-/* The numbers of the method with the gRPC @path. NULL: nobody has called it yet. Any thread. */
-const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_options *node,
-                                                    const char *path);
-
-/* The metrics about the process: CPU time, memory and file descriptors. */
+void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page);
+void sr_etcd_metrics(const struct sr_admin_options *node, struct sr_buf *page);
+void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_process_metrics(struct sr_buf *page);
 
-/* encryption_metrics.c */
-void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page);
+/* Returns the metrics of the gRPC method @path, or NULL if it has not been called yet. */
+const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_options *node,
+                                                    const char *path);
 
 #endif

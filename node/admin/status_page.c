@@ -3,9 +3,9 @@
  * GET /status: one JSON object. Ids are texts in hexadecimal, as in logs, since many programs round
  * large numbers. What is not known is null.
  */
+#include "node/admin/status_page.h"
 #include "base/clock.h"
 #include "base/json.h"
-#include "node/admin/members_page.h"
 #include "node/admin/members_view.h"
 #include "node/cluster/member_health.h"
 #include "proto/member.h"

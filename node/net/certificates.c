@@ -138,18 +138,14 @@ static void warn_daily(struct sr_certificates *certificates)
 
 /* ---- Reloading ---- */
 
-/* Only the admin port can fail. */
-static int install_bundle(struct sr_certificates *certificates, enum sr_port which,
-                          struct sr_tls_bundle *bundle, bool *ret_changed, struct sr_err *err)
+/* Returns whether the content changed. */
+static bool install_bundle(struct sr_certificates *certificates, enum sr_port which,
+                           struct sr_tls_bundle *bundle)
 {
     struct port *port = &certificates->ports[which];
     struct sr_tls_bundle *old = sr_tls_port_get(port->tls);
     bool changed = !sr_tls_bundle_equals(old, bundle);
     sr_tls_bundle_free(old);
-    if (changed && which == SR_PORT_ADMIN &&
-        certificates->owner.renew_admin(certificates->owner.arg, bundle, err) != SR_OK) {
-        return sr_err_prefix(err, "admin.tls");
-    }
     sr_tls_port_set(port->tls, sr_tls_bundle_reference(bundle));
     port->last_error[0] = '\0';
     port->has_rejected = false;
@@ -162,8 +158,7 @@ static int install_bundle(struct sr_certificates *certificates, enum sr_port whi
     if (changed && certificates->owner.on_reloaded != NULL) {
         certificates->owner.on_reloaded(certificates->owner.arg, which, bundle);
     }
-    *ret_changed = changed;
-    return SR_OK;
+    return changed;
 }
 
 int sr_certificates_replace(struct sr_certificates *certificates,
@@ -179,10 +174,9 @@ int sr_certificates_replace(struct sr_certificates *certificates,
             sr_tls_bundle_free(old);
         }
     }
-    for (int i = SR_PORT_ADMIN; i >= 0 && status == SR_OK; i--) {
+    for (enum sr_port i = 0; i < SR_PORT_COUNT && status == SR_OK; i++) {
         if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
-            status =
-                install_bundle(certificates, (enum sr_port)i, bundles[i], &ret_changed[i], err);
+            ret_changed[i] = install_bundle(certificates, i, bundles[i]);
         }
     }
     pthread_mutex_unlock(&certificates->changing);
@@ -199,8 +193,10 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
     struct sr_err err = {0};
     bool is_current = !sr_tls_bundle_is_stale(old) ||
                       (sr_tls_bundle_load(sr_tls_bundle_files(old), &fresh, &err) == SR_OK &&
-                       sr_tls_bundle_check_switch(old, fresh, false, &err) == SR_OK &&
-                       install_bundle(certificates, which, fresh, &(bool){false}, &err) == SR_OK);
+                       sr_tls_bundle_check_switch(old, fresh, false, &err) == SR_OK);
+    if (is_current && fresh != NULL) {
+        install_bundle(certificates, which, fresh);
+    }
     port->has_rejected = !is_current;
     if (!is_current && strcmp(err.text, port->last_error) != 0) {
         (void)snprintf(port->last_error, sizeof(port->last_error), "%s", err.text);

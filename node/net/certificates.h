@@ -35,9 +35,6 @@ int sr_certificates_replace(struct sr_certificates *certificates,
 void sr_certificates_poll(struct sr_certificates *certificates);
 
 struct sr_certificates_owner {
-    /* Passes the new bundle to the admin port, which uses another TLS library. On failure, the port
-     * keeps its current bundle. */
-    int (*renew_admin)(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err);
     /* Called after @port has loaded different content. May be NULL. */
     void (*on_reloaded)(void *arg, enum sr_port port, const struct sr_tls_bundle *bundle);
     void *arg;

@@ -147,16 +147,16 @@ static struct sr_stream *stream_new(uv_loop_t *loop, struct sr_tls *tls,
     stream->connect.data = stream;
     stream->write.data = stream;
     stream->shutdown.data = stream;
-    stream->tls = sr_tls_reference(tls);
+    stream->tls = tls == NULL ? NULL : sr_tls_reference(tls);
     stream->events = *events;
     stream->arg = arg;
     return stream;
 }
 
-struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_tls *tls,
-                                   uint64_t handshake_timeout_ms,
-                                   const struct sr_stream_events *events, void *arg,
-                                   struct sr_err *err)
+static struct sr_stream *accept_stream(uv_loop_t *loop, uv_os_sock_t fd, struct sr_tls *tls,
+                                       uint64_t handshake_timeout_ms,
+                                       const struct sr_stream_events *events, void *arg,
+                                       struct sr_err *err)
 {
     struct sr_stream *stream = stream_new(loop, tls, events, arg, err);
     if (stream == NULL) {
@@ -181,13 +181,30 @@ struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_t
 
     stream->is_server = true;
     stream->state = STREAM_HANDSHAKING;
-    stream->ssl = stream_ssl_new(stream);
+    stream->is_plaintext = tls == NULL;
+    stream->ssl = stream->is_plaintext ? NULL : stream_ssl_new(stream);
     stream_start_timer(stream, handshake_timeout_ms < SR_FIRST_BYTE_TIMEOUT_MS
                                    ? handshake_timeout_ms
                                    : SR_FIRST_BYTE_TIMEOUT_MS);
     stream->handshake_deadline_ms = uv_now(loop) + handshake_timeout_ms;
     stream_start_reading(stream);
     return stream;
+}
+
+struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_tls *tls,
+                                   uint64_t handshake_timeout_ms,
+                                   const struct sr_stream_events *events, void *arg,
+                                   struct sr_err *err)
+{
+    sr_check(tls != NULL);
+    return accept_stream(loop, fd, tls, handshake_timeout_ms, events, arg, err);
+}
+
+struct sr_stream *sr_stream_accept_plaintext(uv_loop_t *loop, uv_os_sock_t fd,
+                                             const struct sr_stream_events *events, void *arg,
+                                             struct sr_err *err)
+{
+    return accept_stream(loop, fd, NULL, SR_FIRST_BYTE_TIMEOUT_MS, events, arg, err);
 }
 
 static void on_connected(uv_connect_t *request, int status)

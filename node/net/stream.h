@@ -48,6 +48,11 @@ struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_t
                                    uint64_t handshake_timeout_ms,
                                    const struct sr_stream_events *events, void *arg,
                                    struct sr_err *err);
+/* Like sr_stream_accept, but without TLS; only for the admin port. The stream opens when the first
+ * byte arrives. It is anonymous, and the other functions about certificates must not be called. */
+struct sr_stream *sr_stream_accept_plaintext(uv_loop_t *loop, uv_os_sock_t fd,
+                                             const struct sr_stream_events *events, void *arg,
+                                             struct sr_err *err);
 
 struct sr_stream_target {
     const struct sockaddr *address;

@@ -57,6 +57,7 @@ struct sr_stream {
     enum stream_state state;
     unsigned handles; /* not closed yet */
     bool is_server;
+    bool is_plaintext;       /* ssl and tls are NULL */
     bool has_sent_data;      /* the peer has sent something */
     bool is_silent;          /* failed before the owner had it: no on_close */
     bool is_paused;          /* by the owner */

@@ -109,8 +109,26 @@ static bool read_step(struct sr_stream *stream)
     return failure == SSL_ERROR_NONE;
 }
 
+static void process_plaintext(struct sr_stream *stream)
+{
+    if (stream->state == STREAM_HANDSHAKING) {
+        stream->state = STREAM_OPEN;
+        uv_timer_stop(&stream->timer);
+        stream->events.on_open(stream->arg, stream);
+    }
+    size_t size = stream->source_left;
+    if (stream->state == STREAM_OPEN && !stream->is_paused && size > 0) {
+        stream->source_left = 0;
+        stream->events.on_data(stream->arg, stream, stream->source, size);
+    }
+}
+
 void stream_process(struct sr_stream *stream)
 {
+    if (stream->is_plaintext) {
+        process_plaintext(stream);
+        return;
+    }
     if (stream->state == STREAM_HANDSHAKING && !handshake_step(stream)) {
         return;
     }
@@ -144,6 +162,10 @@ static void end_of_input(struct sr_stream *stream, int failure)
         return;
     }
     bool is_open = stream->state == STREAM_OPEN;
+    if (is_open && stream->is_plaintext && failure == UV_EOF) {
+        close_cleanly(stream);
+        return;
+    }
     const char *what = failure == UV_EOF ? "the peer disconnected" : uv_strerror(failure);
     stream_abort(stream, SR_NETWORK, "%s %s", what,
                  is_open ? "without a TLS close" : "during the TLS handshake");

@@ -162,7 +162,7 @@ const char *sr_stream_peer_name(const struct sr_stream *stream)
 
 bool sr_stream_is_anonymous(const struct sr_stream *stream)
 {
-    return SSL_get0_peer_certificate(stream->ssl) == NULL;
+    return stream->is_plaintext || SSL_get0_peer_certificate(stream->ssl) == NULL;
 }
 
 struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream)
@@ -191,7 +191,7 @@ bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32])
 
 enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream)
 {
-    if (stream->state == STREAM_OPEN &&
+    if (stream->state == STREAM_OPEN && !stream->is_plaintext &&
         sr_tls_revalidate(stream->ssl, &stream->validation) == SR_TLS_REVOKED) {
         stream_abort(stream, SR_REJECTED, "TLS: the peer's certificate was revoked");
     }

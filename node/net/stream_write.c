@@ -48,6 +48,10 @@ static bool encrypt_plain(struct sr_stream *stream)
         sr_buf_clear(&stream->plain); /* the code that saw TLS fail will close the stream */
         return false;
     }
+    if (stream->is_plaintext) {
+        sr_buf_append(&stream->cipher, stream->plain.data, stream->plain.size);
+        empty_buf(&stream->plain);
+    }
     if (stream->plain.size == 0) {
         return true;
     }
@@ -182,7 +186,7 @@ void stream_finish_sending(struct sr_stream *stream)
     if (stream->is_writing || stream->is_shut) {
         return;
     }
-    if (encrypt_plain(stream)) {
+    if (encrypt_plain(stream) && !stream->is_plaintext) {
         ERR_clear_error();
         SSL_shutdown(stream->ssl);
     }

@@ -79,11 +79,14 @@ static void set_alpn(struct sr_tls *tls, const char *names)
 static int verify_peer(X509_STORE_CTX *check, void *arg)
 {
     (void)arg;
+    SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
+    const struct sr_tls *tls = SSL_get_app_data(ssl);
+    if (sr_tls_accepts_as_own(tls, X509_STORE_CTX_get0_cert(check))) {
+        return 1;
+    }
     if (X509_verify_cert(check) != 1) {
         return 0;
     }
-    SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
-    const struct sr_tls *tls = SSL_get_app_data(ssl);
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
     if (sk_X509_num(chain) > 2) { /* a ticket omits the intermediates, which may be revoked */
         sr_check(SSL_set_num_tickets(ssl, 0) == 1);
@@ -165,6 +168,17 @@ int sr_tls_server_new(const struct sr_tls_files *files, const char *alpn, bool r
     return tls_new(files, alpn, true, resumption, ret, err);
 }
 
+int sr_tls_admin_new(const struct sr_tls_files *files, bool accepts_anonymous, struct sr_tls **ret,
+                     struct sr_err *err)
+{
+    int status = tls_new(files, "http/1.1,http/1.0", true, false, ret, err);
+    if (status == SR_OK) {
+        (*ret)->accepts_own = true;
+        (*ret)->accepts_anonymous = accepts_anonymous;
+    }
+    return status;
+}
+
 int sr_tls_client_new(const struct sr_tls_files *files, const char *alpn, struct sr_tls **ret,
                       struct sr_err *err)
 {
@@ -179,6 +193,9 @@ SSL *sr_tls_session(struct sr_tls *tls)
     sr_check(ssl != NULL && SSL_set_app_data(ssl, tls) == 1);
     /* A client gets one stateless ticket, which carries its certificate. */
     sr_check(SSL_set_num_tickets(ssl, tls->resumption ? 1 : 0) == 1);
+    if (tls->accepts_anonymous) {
+        SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+    }
     if (!tls->resumption) {
         SSL_set_options(ssl, SSL_OP_NO_TICKET);
     }

@@ -46,6 +46,10 @@ enum sr_tls_status {
  * certificate), SR_KEY (other users can read the key file). */
 int sr_tls_server_new(const struct sr_tls_files *files, const char *alpn, bool resumption,
                       struct sr_tls **ret, struct sr_err *err);
+/* Like sr_tls_server_new, for the admin port. It also accepts the port's own certificate, which
+ * `strongroom node debug` presents, and with @accepts_anonymous, clients that present none. */
+int sr_tls_admin_new(const struct sr_tls_files *files, bool accepts_anonymous, struct sr_tls **ret,
+                     struct sr_err *err);
 /* Creates a client context. Errors as above. */
 int sr_tls_client_new(const struct sr_tls_files *files, const char *alpn, struct sr_tls **ret,
                       struct sr_err *err);

@@ -55,9 +55,6 @@ int sr_tls_bundle_check_crls(const struct sr_tls_bundle *old, const struct sr_tl
                              struct sr_err *err);
 /* Whether its lists revoke its own certificate. */
 bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle);
-/* Whether the CAs and lists accept a client that presents the @count DER certificates of @chain. */
-bool sr_tls_bundle_accepts(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
-                           size_t count);
 
 /* A period of validity, in seconds since 1970 UTC. */
 struct sr_tls_validity {
@@ -73,10 +70,6 @@ struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle);
 /* Fills @ret, except its name and address. @arena must be unlimited, and owns the result. */
 void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena *arena,
                             Strongroom__V1__TlsPort *ret);
-
-enum sr_tls_component { SR_TLS_CHAIN, SR_TLS_KEY, SR_TLS_CAS };
-/* Returns @component as PEM, for another TLS library. Free it with sr_secret_free, length + 1. */
-char *sr_tls_bundle_pem(const struct sr_tls_bundle *bundle, enum sr_tls_component component);
 
 /* These take over the reference to @bundle. New connections use it immediately. */
 struct sr_tls_port *sr_tls_port_new(struct sr_tls_bundle *bundle);

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Describes a bundle for operators, and exports it as PEM for the admin port.
+ * Describes the certificates and revocation lists of a bundle, for status reports and the audit
+ * log.
  */
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "base/secret.h"
 #include "node/net/tls_internal.h"
 
 struct writer {
@@ -127,24 +126,4 @@ void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena 
     ret->reject_expired_crl = !bundle->files.crl_warns;
     ret->client_certificate_optional = bundle->files.client_certificate_optional;
     BIO_free(writer.text);
-}
-
-char *sr_tls_bundle_pem(const struct sr_tls_bundle *bundle, enum sr_tls_component component)
-{
-    BIO *pem = BIO_new(BIO_s_secmem());
-    sr_check(pem != NULL);
-    if (component == SR_TLS_KEY) {
-        sr_check(PEM_write_bio_PrivateKey(pem, SSL_CTX_get0_privatekey(bundle->ctx), NULL, NULL, 0,
-                                          NULL, NULL) == 1);
-    } else {
-        STACK_OF(X509) *all = component == SR_TLS_CHAIN ? bundle->chain : bundle->cas;
-        for (int i = 0; i < sk_X509_num(all); i++) {
-            sr_check(PEM_write_bio_X509(pem, sk_X509_value(all, i)) == 1);
-        }
-    }
-    int size = BIO_pending(pem);
-    char *text = sr_secret_alloc((size_t)size + 1);
-    (void)BIO_read(pem, text, size);
-    BIO_free(pem);
-    return text;
 }

@@ -53,6 +53,8 @@ struct sr_tls {
     bool owns_port;
     bool is_server;
     bool resumption;
+    bool accepts_own; /* only sr_tls_admin_new sets these two */
+    bool accepts_anonymous;
     atomic_uint references;  /* the owner's, and one for each stream */
     unsigned char alpn[256]; /* as on the wire: length, name, length, name, ... */
     unsigned alpn_size;
@@ -79,6 +81,8 @@ int sr_tls_check_crls(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain
 /* The same for the peer of @ssl, with the port's current bundle. Also checks that its CA is still
  * trusted. */
 int sr_tls_verify_peer(const SSL *ssl);
+/* Whether @certificate is the admin port's own, and is not revoked. */
+bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate);
 /* As sr_stream_tls_status. Initialize @validation to zero. */
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation);
 

@@ -260,7 +260,20 @@ static bool has_anchor(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chai
 static bool accepts_anonymous(const struct sr_tls *tls)
 {
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    bool accepts = tls->is_server && bundle->files.client_certificate_optional;
+    bool accepts =
+        tls->accepts_anonymous || (tls->is_server && bundle->files.client_certificate_optional);
+    sr_tls_bundle_free(bundle);
+    return accepts;
+}
+
+bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate)
+{
+    if (!tls->accepts_own) {
+        return false;
+    }
+    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
+    bool accepts = X509_cmp(certificate, sk_X509_value(bundle->chain, 0)) == 0 &&
+                   !sr_tls_bundle_is_revoked(bundle);
     sr_tls_bundle_free(bundle);
     return accepts;
 }
@@ -270,6 +283,9 @@ int sr_tls_verify_peer(const SSL *ssl)
     const struct sr_tls *tls = SSL_get_app_data(ssl);
     if (SSL_get0_peer_certificate(ssl) == NULL) {
         return accepts_anonymous(tls) ? X509_V_OK : X509_V_ERR_CERT_UNTRUSTED;
+    }
+    if (sr_tls_accepts_as_own(tls, SSL_get0_peer_certificate(ssl))) {
+        return X509_V_OK;
     }
     STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
     STACK_OF(X509) *resumed = NULL;
@@ -312,24 +328,4 @@ enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *vali
                                                                    : SR_TLS_GOOD;
     }
     return validation->status;
-}
-
-bool sr_tls_bundle_accepts(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
-                           size_t count)
-{
-    STACK_OF(X509) *presented = sk_X509_new_null();
-    STACK_OF(X509) *path = NULL;
-    sr_check(presented != NULL);
-    bool good = count > 0;
-    for (size_t i = 0; good && i < count; i++) {
-        const uint8_t *at = chain[i].data;
-        X509 *certificate = d2i_X509(NULL, &at, (long)chain[i].size);
-        good = certificate != NULL && sk_X509_push(presented, certificate) > 0;
-    }
-    good = good && sr_tls_verify(bundle, presented, X509_PURPOSE_SSL_CLIENT, &path) == X509_V_OK &&
-           sr_tls_check_crls(bundle, path) == X509_V_OK;
-    sk_X509_pop_free(path, X509_free);
-    sk_X509_pop_free(presented, X509_free);
-    ERR_clear_error();
-    return good;
 }

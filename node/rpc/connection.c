@@ -29,6 +29,8 @@
 #define KEEPALIVE_NS (60ULL * 1000000000ULL)
 /* How long to wait for the answer to the ping behind the notice of a drain. */
 #define DRAIN_NOTICE_NS (1000ULL * 1000000ULL)
+/* On the admin port: the time to read a response and to send the next request. */
+#define ADMIN_REQUEST_NS (10ULL * 1000000000ULL)
 
 static void link_connection(struct rpc_connection *connection)
 {
@@ -138,18 +140,78 @@ static void add_pending_handshake(struct rpc_connection *connection, uv_os_sock_
     }
 }
 
+/* ---- HTTP/2 or HTTP/1.1 ---- */
+
+static bool start_session(struct rpc_connection *connection, bool is_http2)
+{
+    struct sr_err err;
+    int status = rpc_session_new(connection, &connection->session, &err);
+    if (status == SR_OK && !is_http2) {
+        status = rpc_http1_new(connection, &connection->http1, &err);
+    }
+    if (status != SR_OK) {
+        rpc_connection_reject(connection, err.text);
+        return false;
+    }
+    connection->active_ns = sr_clock_monotonic_ns();
+    rpc_connection_mark_dirty(connection);
+    if (connection->loop->draining) {
+        rpc_connection_drain(connection);
+    }
+    return true;
+}
+
+static ssize_t feed_session(struct rpc_connection *connection, const uint8_t *data, size_t size)
+{
+    if (connection->http1 != NULL) {
+        rpc_http1_receive(connection->http1, data, size);
+        return 0;
+    }
+    ssize_t taken = nghttp2_session_mem_recv(connection->session, data, size);
+    return taken < 0 ? taken : 0;
+}
+
+/* Without ALPN, the first bytes identify the protocol (RFC 9113, 3.4). Returns how many bytes of
+ * @data it consumed. Once the protocol is known, starts the session and passes them on. */
+static size_t detect_protocol(struct rpc_connection *connection, const uint8_t *data, size_t size)
+{
+    static const char preface[] = "PRI "; /* no method of HTTP/1.1 */
+    size_t used = 0;
+    bool is_http2 = true;
+    while (is_http2 && connection->first_size < strlen(preface) && used < size) {
+        is_http2 = data[used] == (uint8_t)preface[connection->first_size];
+        connection->first_bytes[connection->first_size++] = data[used++];
+    }
+    if ((!is_http2 || connection->first_size == strlen(preface)) &&
+        start_session(connection, is_http2)) {
+        (void)feed_session(connection, connection->first_bytes, connection->first_size);
+    }
+    return used;
+}
+
+static bool is_finished(const struct rpc_connection *connection)
+{
+    return (connection->http1 != NULL && connection->http1->is_done) ||
+           (!nghttp2_session_want_read(connection->session) &&
+            !nghttp2_session_want_write(connection->session));
+}
+
 /* ---- Events of the stream ---- */
 
 static void on_open(void *arg, struct sr_stream *stream)
 {
     struct rpc_connection *connection = arg;
     connection->is_anonymous = sr_stream_is_anonymous(stream);
+    if (connection->loop->rpc->is_admin) { /* never admitted, so it can always be evicted */
+        start_session(connection, false);
+        return;
+    }
     if (!connection->is_anonymous && !admit_connection(connection)) {
         return;
     }
     rpc_set_client_identity(connection, stream);
     if (sr_stream_has_alpn(stream, "h2")) {
-        rpc_protocol_begin(connection, true);
+        start_session(connection, true);
     }
 }
 
@@ -160,7 +222,7 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
         return;
     }
     if (connection->session == NULL) {
-        size_t used = rpc_protocol_detect(connection, data, size);
+        size_t used = detect_protocol(connection, data, size);
         data += used;
         size -= used;
         if (connection->closing || size == 0) {
@@ -171,7 +233,7 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
     connection->pinged = false;
     sr_count(&connection->loop->rpc->metrics.received_bytes, size);
     connection->unread_bytes += sr_stream_pending(stream) >= PRODUCE_BYTES ? size : 0;
-    ssize_t failure = rpc_protocol_receive(connection, data, size);
+    ssize_t failure = feed_session(connection, data, size);
     if (failure < 0) {
         rpc_loop_log_client(connection->loop, "connection closed", sr_stream_peer_address(stream),
                             nghttp2_strerror((int)failure));
@@ -220,10 +282,12 @@ void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
         .on_open = on_open, .on_data = on_data, .on_drain = on_drain, .on_close = on_close};
     struct rpc_connection *connection = sr_zalloc(sizeof(*connection));
     connection->loop = loop;
-    connection->accepted_ns = sr_clock_monotonic_ns();
+    connection->accepted_ns = connection->page_ns = sr_clock_monotonic_ns();
     struct sr_err err;
-    connection->stream = sr_stream_accept(&loop->uv, fd, loop->rpc->tls, SR_HANDSHAKE_TIMEOUT_MS,
-                                          &events, connection, &err);
+    connection->stream = loop->rpc->is_admin && loop->rpc->tls == NULL
+                             ? sr_stream_accept_plaintext(&loop->uv, fd, &events, connection, &err)
+                             : sr_stream_accept(&loop->uv, fd, loop->rpc->tls,
+                                                SR_HANDSHAKE_TIMEOUT_MS, &events, connection, &err);
     if (connection->stream == NULL) {
         rpc_loop_log_client(loop, "connection refused", "", err.text);
         sr_free(connection);
@@ -321,7 +385,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
         }
     }
     apply_backpressure(connection);
-    if (rpc_protocol_is_done(connection)) {
+    if (is_finished(connection)) {
         rpc_connection_close(connection, false);
     }
 }
@@ -374,6 +438,13 @@ static void check_keepalive(struct rpc_connection *connection, uint64_t now_ns)
 void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
 {
     if (connection->closing) {
+        return;
+    }
+    if (connection->loop->rpc->is_admin) {
+        if (now_ns - connection->page_ns > ADMIN_REQUEST_NS ||
+            sr_stream_tls_status(connection->stream) != SR_TLS_GOOD) {
+            rpc_connection_close(connection, true);
+        }
         return;
     }
     if (!connection->has_preface) {

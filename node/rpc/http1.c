@@ -7,11 +7,32 @@
 #include "node/rpc/http1.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+static void write_text(struct rpc_http1 *http1, const void *text, size_t size)
+{
+    sr_count(&http1->connection->loop->rpc->metrics.sent_bytes, size);
+    sr_stream_write(http1->connection->stream, text, size);
+}
+
+/* Responds with @status, such as "400 Bad Request", and closes the connection. */
+static void reject_request(struct rpc_http1 *http1, const char *status)
+{
+    char text[128];
+    int size = snprintf(text, sizeof(text),
+                        "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status);
+    bool is_between = http1->is_complete && http1->response_complete;
+    if (!http1->has_started || is_between) {
+        write_text(http1, text, (size_t)size);
+    }
+    http1->is_done = true;
+}
 
 /* ---- Requests ---- */
 
@@ -49,12 +70,12 @@ static void send_continue(struct rpc_http1 *http1)
     sr_stream_write(http1->connection->stream, text, strlen(text));
 }
 
-void http1_submit(struct rpc_http1 *http1)
+static void submit_request(struct rpc_http1 *http1)
 {
     nghttp2_nv headers[HTTP1_HEADERS_MAX + 2];
     size_t count = 2;
-    headers[0] = rpc_copied_header(
-        ":method", sr_bytes_of(http_method_str((enum http_method)http1->parser.method)));
+    headers[0] =
+        rpc_copied_header(":method", sr_bytes_of(llhttp_method_name(http1->parser.method)));
     headers[1] =
         rpc_copied_header(":path", (struct sr_bytes){http1->target.data, http1->target.size});
     for (size_t i = 0; i < http1->header_count; i++) {
@@ -72,43 +93,224 @@ void http1_submit(struct rpc_http1 *http1)
     nghttp2_data_provider provider = {.read_callback = read_body};
     http1->stream_id = nghttp2_submit_request(http1->client, NULL, headers, count, &provider, NULL);
     if (http1->stream_id < 0 || nghttp2_session_check_request_allowed(http1->client) == 0) {
-        http1_reject(http1, "503 Service Unavailable"); /* the node is going to stop */
+        reject_request(http1, "503 Service Unavailable"); /* the node is going to stop */
     }
+}
+
+/* Beyond, the parser waits until the session has taken some of the body. */
+#define BODY_WAITING_MAX ((size_t)64 * 1024)
+/* The same for the connection, until the parser can go on. */
+#define INPUT_WAITING_MAX ((size_t)64 * 1024)
+#define PARSED_AT_ONCE    ((size_t)16 * 1024)
+
+static struct rpc_http1 *http1_of(llhttp_t *parser)
+{
+    return parser->data;
+}
+
+/* ---- The head ---- */
+
+static int on_begin(llhttp_t *parser)
+{
+    struct rpc_http1 *http1 = http1_of(parser);
+    http1->head_ns = sr_clock_monotonic_ns();
+    http1->stream_id = 0;
+    http1->is_complete = http1->response_complete = http1->has_started = http1->has_length = false;
+    http1->header_count = 0;
+    http1->is_value = true; /* the first name begins a header */
+    sr_buf_clear(&http1->target);
+    sr_buf_clear(&http1->text);
+    sr_buf_clear(&http1->body);
+    sr_buf_clear(&http1->head);
+    return 0;
+}
+
+/* Returns what the callbacks return: not 0 ends the parser. */
+static int append_text(struct rpc_http1 *http1, struct sr_buf *out, const char *text, size_t size)
+{
+    if (http1->target.size + http1->text.size + size > (size_t)SR_HEADER_BYTES_MAX) {
+        reject_request(http1, "431 Request Header Fields Too Large");
+        return 1;
+    }
+    sr_buf_append(out, text, size);
+    return 0;
+}
+
+static int on_target(llhttp_t *parser, const char *text, size_t size)
+{
+    struct rpc_http1 *http1 = http1_of(parser);
+    return append_text(http1, &http1->target, text, size);
+}
+
+static int on_name(llhttp_t *parser, const char *text, size_t size)
+{
+    struct rpc_http1 *http1 = http1_of(parser);
+    if (http1->is_value) {
+        if (http1->header_count == HTTP1_HEADERS_MAX) {
+            reject_request(http1, "431 Request Header Fields Too Large");
+            return 1;
+        }
+        http1->headers[http1->header_count++] = (struct http1_header){.name = http1->text.size};
+        http1->is_value = false;
+    }
+    if (append_text(http1, &http1->text, text, size) != 0) {
+        return 1;
+    }
+    for (uint8_t *at = http1->text.data + http1->text.size - size;
+         at < http1->text.data + http1->text.size; at++) {
+        *at |= *at >= 'A' && *at <= 'Z' ? 0x20 : 0; /* HTTP/2 has them so */
+    }
+    http1->headers[http1->header_count - 1].name_size += size;
+    return 0;
+}
+
+static int on_value(llhttp_t *parser, const char *text, size_t size)
+{
+    struct rpc_http1 *http1 = http1_of(parser);
+    struct http1_header *header = &http1->headers[http1->header_count - 1];
+    if (!http1->is_value) {
+        header->value = http1->text.size;
+        http1->is_value = true;
+    }
+    header->value_size += size;
+    return append_text(http1, &http1->text, text, size);
+}
+
+/* Returns 0: a body may follow. */
+static int on_head(llhttp_t *parser)
+{
+    struct rpc_http1 *http1 = http1_of(parser);
+    parser->upgrade = 0; /* an offer that we do not take up */
+    http1->head_ns = 0;
+    http1->keep_alive = llhttp_should_keep_alive(parser) != 0;
+    http1->has_chunks = parser->http_major == 1 && parser->http_minor == 1;
+    if (http1->stream_id == 0) { /* otherwise these are trailers */
+        submit_request(http1);
+    }
+    return http1->is_done ? -1 : 0;
+}
+
+/* ---- The body ---- */
+
+static int on_body(llhttp_t *parser, const char *data, size_t size)
+{
+    struct rpc_http1 *http1 = http1_of(parser);
+    if (!http1->response_complete) {
+        sr_buf_append(&http1->body, data, size);
+        (void)nghttp2_session_resume_data(http1->client, http1->stream_id);
+    }
+    return 0;
+}
+
+static int on_complete(llhttp_t *parser)
+{
+    struct rpc_http1 *http1 = http1_of(parser);
+    http1->is_complete = true;
+    if (!http1->response_complete) {
+        (void)nghttp2_session_resume_data(http1->client, http1->stream_id);
+    }
+    return PAUSE_PARSER(parser);
+}
+
+/* ---- Input ---- */
+
+static const llhttp_settings_t parser_settings = {.on_message_begin = on_begin,
+                                                  .on_url = on_target,
+                                                  .on_header_field = on_name,
+                                                  .on_header_value = on_value,
+                                                  .on_headers_complete = on_head,
+                                                  .on_body = on_body,
+                                                  .on_message_complete = on_complete};
+
+/* Parses up to *size bytes, stopping after a complete request, and sets *size to the number
+ * consumed. Returns false if the input is malformed. */
+static bool run_parser(llhttp_t *parser, const char *data, size_t *size)
+{
+#ifdef SR_HAVE_LLHTTP
+    llhttp_errno_t result = llhttp_execute(parser, data, *size);
+    if (result == HPE_PAUSED) {
+        *size = (size_t)(llhttp_get_error_pos(parser) - data);
+        llhttp_resume(parser);
+    }
+#else
+    *size = http_parser_execute(parser, &parser_settings, data, *size);
+    enum http_errno result = HTTP_PARSER_ERRNO(parser);
+    if (result == HPE_PAUSED) {
+        http_parser_pause(parser, 0);
+    }
+#endif
+    return result == HPE_OK || result == HPE_PAUSED;
+}
+
+/* Whether the next bytes of the input can be used now. */
+static bool can_parse(const struct rpc_http1 *http1)
+{
+    bool is_between = http1->is_complete && !http1->response_complete;
+    return !http1->is_done && !is_between && http1->body.size < BODY_WAITING_MAX;
+}
+
+static void parse_input(struct rpc_http1 *http1)
+{
+    size_t at = 0;
+    while (at < http1->input.size && can_parse(http1)) {
+        size_t left = http1->input.size - at;
+        size_t size = left < PARSED_AT_ONCE ? left : PARSED_AT_ONCE;
+        bool is_valid = run_parser(&http1->parser, (const char *)http1->input.data + at, &size);
+        at += size;
+        if (!is_valid && !http1->is_done) {
+            reject_request(http1, "400 Bad Request");
+        }
+    }
+    sr_buf_consume(&http1->input, http1->is_done ? http1->input.size : at);
+    sr_buf_trim(&http1->input);
+}
+
+/* Common clients send head and body apart, and the body only after an acknowledgement, for which
+ * the kernel would take 40 ms. */
+static void acknowledge_now(const struct rpc_http1 *http1)
+{
+    int on = 1;
+    setsockopt(http1->connection->handshake.fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
+}
+
+void rpc_http1_receive(struct rpc_http1 *http1, const uint8_t *data, size_t size)
+{
+    if (http1->is_done) {
+        return;
+    }
+    sr_buf_append(&http1->input, data, size);
+    parse_input(http1);
+    if (!http1->is_complete && !http1->is_done) {
+        acknowledge_now(http1);
+    }
+}
+
+bool rpc_http1_is_full(const struct rpc_http1 *http1)
+{
+    return http1->input.size > INPUT_WAITING_MAX;
 }
 
 /* ---- Answers ---- */
 
-static void write_text(struct rpc_http1 *http1, const void *text, size_t size)
+const char *rpc_http_reason(const char *status)
 {
-    sr_count(&http1->connection->loop->rpc->metrics.sent_bytes, size);
-    sr_stream_write(http1->connection->stream, text, size);
-}
-
-void http1_reject(struct rpc_http1 *http1, const char *status)
-{
-    char text[128];
-    int size = snprintf(text, sizeof(text),
-                        "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status);
-    bool is_between = http1->is_complete && http1->response_complete;
-    if (!http1->has_started || is_between) {
-        write_text(http1, text, (size_t)size);
-    }
-    http1->is_done = true;
-}
-
-static const char *reason_of(int status)
-{
-    static const struct {
-        int status;
-        const char *reason;
-    } reasons[] = {
-#define REASON(number, name, text) {number, #text},
-        HTTP_STATUS_MAP(REASON)
-#undef REASON
-    };
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
-        if (reasons[i].status == status) {
-            return reasons[i].reason;
+    static const char *const lines[] = {"200 OK",
+                                        "400 Bad Request",
+                                        "401 Unauthorized",
+                                        "403 Forbidden",
+                                        "404 Not Found",
+                                        "405 Method Not Allowed",
+                                        "408 Request Timeout",
+                                        "409 Conflict",
+                                        "429 Too Many Requests",
+                                        "431 Request Header Fields Too Large",
+                                        "500 Internal Server Error",
+                                        "501 Not Implemented",
+                                        "503 Service Unavailable",
+                                        "504 Gateway Timeout"};
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        if (strncmp(lines[i], status, 3) == 0) {
+            return lines[i] + 4;
         }
     }
     return "";
@@ -125,8 +327,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     (void)frame;
     (void)flags;
     if (name[0] == ':') { /* it comes first, and is the only one of this kind */
-        int status = (int)strtol((const char *)value, NULL, 10);
-        int size = snprintf(line, sizeof(line), "HTTP/1.1 %d %s\r\n", status, reason_of(status));
+        const char *status = (const char *)value;
+        int size =
+            snprintf(line, sizeof(line), "HTTP/1.1 %.3s %s\r\n", status, rpc_http_reason(status));
         sr_buf_append(&http1->head, line, (size_t)size);
         return 0;
     }
@@ -189,7 +392,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     (void)session;
     (void)stream_id;
     if (!http1->has_started) {
-        http1_reject(http1, "400 Bad Request");
+        reject_request(http1, "400 Bad Request");
     }
     http1->response_complete = true;
     http1->is_done = http1->is_done || !http1->keep_alive || error_code != NGHTTP2_NO_ERROR;
@@ -219,7 +422,7 @@ int rpc_http1_exchange(struct rpc_http1 *http1, size_t size, bool *ret_more)
     ssize_t to_server = 0;
     ssize_t to_client = 0;
     do {
-        http1_parse(http1);
+        parse_input(http1);
         to_server = move_frames(http1->client, server);
         to_client = to_server >= 0 && sr_stream_pending(stream) < size
                         ? move_frames(server, http1->client)
@@ -259,7 +462,7 @@ int rpc_http1_new(struct rpc_connection *connection, struct rpc_http1 **ret, str
     nghttp2_option *option = NULL;
     http1->connection = connection;
     http1->is_complete = http1->response_complete = true; /* as between two requests */
-    http_parser_init(&http1->parser, HTTP_REQUEST);
+    llhttp_init(&http1->parser, HTTP_REQUEST, &parser_settings);
     http1->parser.data = http1;
     int failure = nghttp2_session_callbacks_new(&callbacks);
     failure = failure == 0 ? nghttp2_option_new(&option) : failure;

@@ -11,7 +11,18 @@
 #ifndef SR_NODE_RPC_HTTP1_H
 #define SR_NODE_RPC_HTTP1_H
 
+#ifdef SR_HAVE_LLHTTP
+#include <llhttp.h>
+#define PAUSE_PARSER(parser) HPE_PAUSED
+#else /* Debian 12 has only http-parser, its predecessor (decision 0096) */
 #include <http_parser.h>
+typedef http_parser llhttp_t;
+typedef http_parser_settings llhttp_settings_t;
+#define llhttp_init(parser, type, settings) http_parser_init(parser, type)
+#define llhttp_method_name                  http_method_str
+#define llhttp_should_keep_alive            http_should_keep_alive
+#define PAUSE_PARSER(parser)                (http_parser_pause(parser, 1), 0)
+#endif
 
 #include "node/rpc/internal.h"
 
@@ -28,7 +39,7 @@ struct http1_header {
 struct rpc_http1 {
     struct rpc_connection *connection;
     nghttp2_session *client;
-    http_parser parser;
+    llhttp_t parser;
     bool is_done; /* the connection ends when everything is sent */
 
     /* The request. */
@@ -58,22 +69,11 @@ void rpc_http1_free(struct rpc_http1 *http1); /* NULL is fine */
 /* Move requests to the session and answers to the client, as long as less than @size bytes wait in
  * the stream. Returns 0 or nghttp2's error. *ret_more: there is more to move. */
 int rpc_http1_exchange(struct rpc_http1 *http1, size_t size, bool *ret_more);
-
-/* ---- http1_request.c ---- */
-
 /* More has come from the client. */
 void rpc_http1_receive(struct rpc_http1 *http1, const uint8_t *data, size_t size);
-/* Parse as much of the input as can be used now. */
-void http1_parse(struct rpc_http1 *http1);
 /* Whether more has come than can be used now: then the connection stops reading. */
 bool rpc_http1_is_full(const struct rpc_http1 *http1);
-
-/* ---- http1.c ---- */
-
-/* The head of a request is complete: give it to the session. */
-void http1_submit(struct rpc_http1 *http1);
-/* Answer with an error that no call can have, and end the connection. @status: "400 Bad Request".
- */
-void http1_reject(struct rpc_http1 *http1, const char *status);
+/* Returns the reason phrase for a three-digit @status, or "". */
+const char *rpc_http_reason(const char *status);
 
 #endif

@@ -175,6 +175,7 @@ struct rpc_connection {
     enum rpc_drain drain;
     uint64_t drain_ns;    /* since when */
     uint64_t accepted_ns; /* monotonic */
+    uint64_t page_ns;     /* when it last requested a page, or was accepted */
     uint64_t active_ns;   /* when bytes last moved */
     uint64_t sent_seen;   /* what sr_stream_sent said last */
 
@@ -215,18 +216,6 @@ void rpc_connection_reject(struct rpc_connection *connection, const char *reason
 void rpc_connection_drain(struct rpc_connection *connection);
 /* About 10 times a second. */
 void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns);
-
-/* ---- protocol.c: HTTP/2 or HTTP/1.1 ---- */
-
-/* The protocol is known: make the session. False: there is no memory, and the connection ends. */
-bool rpc_protocol_begin(struct rpc_connection *connection, bool is_http2);
-/* The client has not said what it speaks, but has sent @data. Returns how many bytes of it were
- * needed to find out. Once it is known, the session has begun, and got them. */
-size_t rpc_protocol_detect(struct rpc_connection *connection, const uint8_t *data, size_t size);
-/* Give @data to the session. Returns 0 or nghttp2's error. */
-ssize_t rpc_protocol_receive(struct rpc_connection *connection, const uint8_t *data, size_t size);
-/* Whether neither side has anything more to say. */
-bool rpc_protocol_is_done(const struct rpc_connection *connection);
 
 /* session.c: set up nghttp2 for gRPC. SR_LIMIT when memory is short. */
 int rpc_session_new(struct rpc_connection *connection, nghttp2_session **ret, struct sr_err *err);
@@ -342,7 +331,9 @@ void rpc_metrics_close(struct sr_rpc_metrics *metrics);
 
 struct sr_rpc {
     struct sr_rpc_metrics metrics;
-    struct sr_tls *tls;
+    struct sr_tls *tls; /* NULL only if is_admin */
+    bool is_admin;      /* opened by sr_rpc_open_admin */
+    const char *page_policy;
     atomic_size_t connections_max;
     uint32_t message_bytes_max;                      /* of a unary call */
     struct sr_gauge admitted;                        /* connections with a certificate */

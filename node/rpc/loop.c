@@ -13,8 +13,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/net/listener.h"
 #include "node/net/loop_heartbeat.h"
 #include "node/rpc/internal.h"
+#include <errno.h>
+#include <fcntl.h>
 
 #define TICK_MS 100
 /* Mail for the service: answers of consensus, at most one for each open call. */
@@ -39,6 +42,178 @@ static void on_msg(void *arg)
     }
     if (loop->handler.on_wake != NULL) {
         loop->handler.on_wake(loop->handler.arg);
+    }
+}
+
+/* ---- The listening socket ----
+ *
+ * Loop 0 accepts connections and assigns them to all loops round-robin. Over the connection limit,
+ * or when out of file descriptors, it accepts and immediately closes, so that the client quickly
+ * tries another node. One descriptor is reserved for that. */
+
+#define BACKLOG      4096
+#define ACCEPT_BATCH 64
+/* Small enough that a probe gets its response before newer connections evict it. */
+#define ADMIN_ACCEPT_BATCH 4
+
+static int open_reserve(void)
+{
+    return open("/dev/null", O_RDONLY | O_CLOEXEC);
+}
+
+static void log_rejection(struct rpc_acceptor *acceptor, const char *reason)
+{
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    if (acceptor->logged_ns != 0 && now_ns - acceptor->logged_ns < LOG_INTERVAL_NS) {
+        return;
+    }
+    acceptor->logged_ns = now_ns;
+    sr_log(SR_LOG_WARN, "rpc", "connections refused", "reason=\"%s\" refused_total=%llu", reason,
+           (unsigned long long)sr_counter_read(&acceptor->rpc->metrics.rejected));
+}
+
+static void pause_polling(struct rpc_acceptor *acceptor)
+{
+    if (acceptor->polling) {
+        acceptor->polling = false;
+        uv_poll_stop(&acceptor->poll);
+    }
+}
+
+/* No file descriptors are left. Give up the reserve, accept one connection with it and close that.
+ * False when there is no reserve either. */
+static bool reject_with_reserve(struct rpc_acceptor *acceptor)
+{
+    if (acceptor->reserve_fd < 0) {
+        acceptor->reserve_fd = open_reserve();
+        return false;
+    }
+    close(acceptor->reserve_fd);
+    int fd = accept4(acceptor->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd >= 0) {
+        close(fd);
+        sr_count(&acceptor->rpc->metrics.rejected, 1);
+    }
+    acceptor->reserve_fd = open_reserve();
+    log_rejection(acceptor, "out of file descriptors");
+    return fd >= 0;
+}
+
+const char *rpc_acceptor_check_limits(const struct sr_rpc *rpc, uint16_t host)
+{
+    sr_check(host < SR_HOST_SLOTS);
+    int64_t slots = (int64_t)rpc->connections_max;
+    if (sr_gauge_read(&rpc->admitted) >= slots) {
+        return "too many connections";
+    }
+    return sr_gauge_read(&rpc->admitted_by_host[host]) >= slots - slots / 4
+               ? "too many connections of one host"
+               : NULL;
+}
+
+static void assign_connection(struct rpc_acceptor *acceptor, int fd)
+{
+    struct sr_rpc *rpc = acceptor->rpc;
+    uint16_t host = sr_host_slot_of(fd);
+    const char *rejection = rpc_acceptor_check_limits(rpc, host);
+    if (rejection != NULL) {
+        close(fd);
+        sr_count(&rpc->metrics.rejected, 1);
+        log_rejection(acceptor, rejection);
+        return;
+    }
+    sr_gauge_add(&rpc->metrics.connections, 1);
+    sr_count(&rpc->metrics.accepted, 1);
+    struct rpc_control *message = sr_zalloc(sizeof(*message));
+    message->kind = RPC_CONTROL_ACCEPT;
+    message->fd = fd;
+    message->host = host;
+    rpc_loop_post(&rpc->loops[acceptor->next_loop], message);
+    acceptor->next_loop = (acceptor->next_loop + 1) % rpc->loop_count;
+}
+
+/* False when there is nothing more to accept for now. */
+static bool accept_one(struct rpc_acceptor *acceptor)
+{
+    int fd = accept4(acceptor->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd >= 0) {
+        assign_connection(acceptor, fd);
+        return true;
+    }
+    switch (errno) {
+    case EINTR:
+    case ECONNABORTED:
+        return true;
+    case EAGAIN:
+        return false;
+    case EMFILE:
+    case ENFILE:
+        if (reject_with_reserve(acceptor)) {
+            return true;
+        }
+        break;
+    default:
+        log_rejection(acceptor, "accept failed");
+        break;
+    }
+    pause_polling(acceptor); /* until the next tick; otherwise the loop would spin */
+    return false;
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    struct rpc_acceptor *acceptor = poll->data;
+    (void)status;
+    (void)events;
+    unsigned batch = acceptor->rpc->is_admin ? ADMIN_ACCEPT_BATCH : ACCEPT_BATCH;
+    for (unsigned i = 0; i < batch && accept_one(acceptor); i++) {
+    }
+}
+
+int rpc_acceptor_open(struct rpc_acceptor *acceptor, struct sr_rpc *rpc, const char *listen_at,
+                      struct sr_err *err)
+{
+    acceptor->rpc = rpc;
+    int status = sr_listen(listen_at, false, &acceptor->fd, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    (void)listen(acceptor->fd, BACKLOG); /* raises the backlog of sr_listen */
+    acceptor->port = sr_listen_port(acceptor->fd);
+    acceptor->reserve_fd = open_reserve();
+    return SR_OK;
+}
+
+int rpc_acceptor_attach(struct rpc_acceptor *acceptor, uv_loop_t *loop, struct sr_err *err)
+{
+    sr_check(acceptor->fd >= 0 && !acceptor->polling);
+    int failure = uv_poll_init_socket(loop, &acceptor->poll, acceptor->fd);
+    if (failure != 0) {
+        return sr_err_set(err, SR_NETWORK, "poll the listening socket: %s", uv_strerror(failure));
+    }
+    acceptor->poll.data = acceptor;
+    rpc_acceptor_resume(acceptor);
+    return SR_OK;
+}
+
+void rpc_acceptor_resume(struct rpc_acceptor *acceptor)
+{
+    if (acceptor->fd >= 0 && !acceptor->polling) {
+        acceptor->polling = true;
+        sr_check(uv_poll_start(&acceptor->poll, UV_READABLE, on_readable) == 0);
+    }
+}
+
+void rpc_acceptor_close(struct rpc_acceptor *acceptor)
+{
+    pause_polling(acceptor);
+    if (acceptor->fd >= 0) {
+        close(acceptor->fd);
+        acceptor->fd = -1;
+    }
+    if (acceptor->reserve_fd >= 0) {
+        close(acceptor->reserve_fd);
+        acceptor->reserve_fd = -1;
     }
 }
 
@@ -75,7 +250,7 @@ static void stop_loop(struct rpc_loop *loop)
     loop->stopping = true;
     loop->stopping_ns = sr_clock_monotonic_ns();
     for (struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
-        rpc_connection_close(at, at->session == NULL);
+        rpc_connection_close(at, at->session == NULL || loop->rpc->is_admin);
     }
     if (loop->connection_count == 0) {
         uv_stop(&loop->uv);
@@ -223,11 +398,19 @@ static void check_certificate(struct rpc_connection *connection, uint64_t now_ns
     }
 }
 
+/* The watchdog ignores the admin port: an unresponsive page is no reason to restart the node. */
+static void heartbeat(const struct rpc_loop *loop)
+{
+    if (!loop->rpc->is_admin) {
+        sr_loop_heartbeat();
+    }
+}
+
 static void on_tick(uv_timer_t *timer)
 {
     struct rpc_loop *loop = timer->data;
     uint64_t now_ns = sr_clock_monotonic_ns();
-    sr_loop_heartbeat();
+    heartbeat(loop);
     rpc_budget_update_pressure(loop, now_ns);
     for (struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
         rpc_connection_tick(at, now_ns);
@@ -250,8 +433,9 @@ void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char 
         loop->suppressed_logs++;
         return;
     }
-    sr_log(SR_LOG_INFO, "rpc", message, "client=%s reason=\"%s\" not_logged=%u", address, reason,
-           loop->suppressed_logs);
+    bool is_admin = loop->rpc->is_admin;
+    sr_log(is_admin ? SR_LOG_DEBUG : SR_LOG_INFO, is_admin ? "admin" : "rpc", message,
+           "client=%s reason=\"%s\" not_logged=%u", address, reason, loop->suppressed_logs);
     loop->logged_ns = now_ns;
     loop->suppressed_logs = 0;
 }
@@ -292,7 +476,7 @@ void rpc_loop_run(struct rpc_loop *loop)
     uv_prepare_start(&loop->prepare, on_prepare);
     uv_check_start(&loop->check, on_check);
     uv_timer_start(&loop->tick, on_tick, TICK_MS, TICK_MS);
-    sr_loop_heartbeat();
+    heartbeat(loop);
     sr_mailbox_defer_wakeups(true);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     sr_loop_heartbeat_stop();

@@ -23,7 +23,8 @@
 struct sr_rpc_page {
     const char *path;  /* "/health" */
     const char *query; /* "exclude=NOSPACE"; "" when there is none */
-    unsigned status;   /* 200 at first */
+    bool is_anonymous; /* the client presented no certificate */
+    unsigned status;   /* initially 200; may be set to 403 or 503 */
     const char *type;  /* the content-type; a literal */
     struct sr_buf body;
 };
@@ -79,6 +80,20 @@ struct sr_rpc_options {
 
 /* Bind and create the loops, not yet running. SR_NETWORK when the address is taken. */
 int sr_rpc_open(const struct sr_rpc_options *options, struct sr_rpc **ret, struct sr_err *err);
+
+/* The admin port (decision 0096): one loop that serves only pages, over HTTP/1.1. Its handler needs
+ * only on_page and on_tick, and on_page must check is_anonymous. */
+struct sr_rpc_admin_options {
+    const char *listen;             /* host:port */
+    const struct sr_tls_files *tls; /* NULL: plain HTTP */
+    bool accepts_anonymous;         /* TLS clients need no certificate */
+    size_t connections_max;         /* beyond this, a new connection evicts another one */
+    const char *policy;             /* Content-Security-Policy; must outlive the server */
+    struct sr_rpc_handler handler;
+};
+int sr_rpc_open_admin(const struct sr_rpc_admin_options *options, struct sr_rpc **ret,
+                      struct sr_err *err);
+
 /* Where it listens; tells what port 0 became. */
 unsigned sr_rpc_port(const struct sr_rpc *rpc);
 /* The mailbox of loop @i. What is posted there comes to handler.on_msg, on that loop. Valid until

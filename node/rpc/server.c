@@ -36,11 +36,7 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
 static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *options,
                            struct sr_err *err)
 {
-    int status = sr_tls_server_new(options->tls, "h2,http/1.1,http/1.0", true, &rpc->tls, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = rpc_acceptor_open(&rpc->acceptor, rpc, options->listen, err);
+    int status = rpc_acceptor_open(&rpc->acceptor, rpc, options->listen, err);
     if (status != SR_OK) {
         return status;
     }
@@ -60,11 +56,33 @@ int sr_rpc_open(const struct sr_rpc_options *options, struct sr_rpc **ret, struc
 {
     sr_check(options->loop_count >= 1 && options->loop_count <= RPC_LOOPS_MAX);
     struct sr_rpc *rpc = rpc_new(options);
-    int status = open_components(rpc, options, err);
+    int status = sr_tls_server_new(options->tls, "h2,http/1.1,http/1.0", true, &rpc->tls, err);
+    status = status == SR_OK ? open_components(rpc, options, err) : status;
     if (status != SR_OK) {
         sr_rpc_free(rpc);
         return status;
     }
+    *ret = rpc;
+    return SR_OK;
+}
+
+int sr_rpc_open_admin(const struct sr_rpc_admin_options *options, struct sr_rpc **ret,
+                      struct sr_err *err)
+{
+    const struct sr_rpc_options common = {.listen = options->listen, .loop_count = 1};
+    struct sr_rpc *rpc = rpc_new(&common);
+    rpc->is_admin = true;
+    rpc->page_policy = options->policy;
+    int status = options->tls == NULL
+                     ? SR_OK
+                     : sr_tls_admin_new(options->tls, options->accepts_anonymous, &rpc->tls, err);
+    status = status == SR_OK ? open_components(rpc, &common, err) : status;
+    if (status != SR_OK) {
+        sr_rpc_free(rpc);
+        return status;
+    }
+    rpc->loops[0].handshakes.slots = options->connections_max;
+    rpc->loops[0].handler = options->handler;
     *ret = rpc;
     return SR_OK;
 }
@@ -99,7 +117,7 @@ void sr_rpc_start(struct sr_rpc *rpc)
     sr_check(!rpc->running);
     for (unsigned i = 0; i < rpc->loop_count; i++) {
         struct rpc_loop *loop = &rpc->loops[i];
-        sr_check(loop->handler.on_call != NULL);
+        sr_check(loop->handler.on_tick != NULL);
         sr_check(sr_thread_start(&loop->thread, run_loop, loop) == 0);
     }
     rpc->running = true;

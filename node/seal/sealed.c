@@ -85,11 +85,6 @@ bool sr_node_is_sealed(const struct sr_config *config)
 
 /* ---- Waiting ---- */
 
-static int renew_port(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err)
-{
-    return sr_admin_renew_tls(arg, bundle, err);
-}
-
 static void open_port(const struct sr_config *config, struct sr_err *err)
 {
     struct sr_tls_files tls = {0};
@@ -116,8 +111,7 @@ static void open_port(const struct sr_config *config, struct sr_err *err)
     (void)sr_datadir_identity(sealed.dir, &options.cluster_id, &options.member_id,
                               &(struct sr_err){0});
     if (sr_admin_start(&options, &sealed.admin, err) == SR_OK && sealed.certificates != NULL) {
-        struct sr_certificates_owner owner = {.renew_admin = renew_port, .arg = sealed.admin};
-        sr_certificates_start(sealed.certificates, &owner);
+        sr_certificates_start(sealed.certificates, &(struct sr_certificates_owner){0});
     }
 }
 

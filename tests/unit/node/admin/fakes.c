@@ -187,7 +187,11 @@ int sr_store_failure(const struct sr_store *store, struct sr_err *err)
                                       : sr_err_set(err, fake.store_status, "page 7 is damaged");
 }
 
-const struct sr_rpc_metrics *sr_rpc_metrics(const struct sr_rpc *rpc)
+/* The linker substitutes this for sr_rpc_metrics; the rest of node/rpc is real. */
+const struct sr_rpc_metrics *
+fake_rpc_metrics(const struct sr_rpc *rpc) __asm__("__wrap_sr_rpc_metrics");
+
+const struct sr_rpc_metrics *fake_rpc_metrics(const struct sr_rpc *rpc)
 {
     (void)rpc;
     return &fake.rpc;

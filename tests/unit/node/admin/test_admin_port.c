@@ -3,7 +3,9 @@
  * The admin port over real sockets: paths, methods, health in every state, and who is let in
  * when TLS is on.
  */
-#include <gnutls/gnutls.h>
+#include <openssl/ssl.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,18 +19,20 @@
 #include "tests/unit/node/admin/fakes.h"
 
 static struct sr_admin *admin;
+static struct sr_rpc *client_port; /* if set, requests go there instead */
 static char answer[256 * 1024];
 
 /* ---- Plain HTTP ---- */
 
-static int connect_to_admin(void)
+static int connect_to_port(void)
 {
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_true(fd >= 0);
     struct timeval limit = {.tv_sec = 30};
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+    unsigned port = client_port != NULL ? sr_rpc_port(client_port) : sr_admin_port(admin);
     struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_port = htons((uint16_t)sr_admin_port(admin)),
+                                  .sin_port = htons((uint16_t)port),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
     return fd;
@@ -41,15 +45,12 @@ static int status_of_answer(void)
     return status;
 }
 
-static int request(const char *method, const char *path)
+/* Sends @text, closes the sending half, and reads until the server closes the connection. */
+static int exchange(const char *text)
 {
-    int fd = connect_to_admin();
-    char text[256];
-    int size = snprintf(text, sizeof(text),
-                        "%s %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"
-                        "Content-Length: 0\r\n\r\n",
-                        method, path);
-    assert_int_equal(send(fd, text, (size_t)size, MSG_NOSIGNAL), size);
+    int fd = connect_to_port();
+    assert_int_equal(send(fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
+    assert_int_equal(shutdown(fd, SHUT_WR), 0);
     size_t used = 0;
     ssize_t n = 0;
     while ((n = recv(fd, answer + used, sizeof(answer) - 1 - used, 0)) > 0) {
@@ -58,6 +59,15 @@ static int request(const char *method, const char *path)
     answer[used] = 0;
     close(fd);
     return status_of_answer();
+}
+
+static int request(const char *method, const char *path)
+{
+    char text[256];
+    snprintf(text, sizeof(text),
+             "%s %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", method,
+             path);
+    return exchange(text);
 }
 
 static const char *body(void)
@@ -178,7 +188,7 @@ static void test_routes(void **state)
     assert_int_equal(request("GET", "/metrics/"), 404);
     assert_int_equal(request("POST", "/nothing"), 404);
     assert_int_equal(request("POST", "/livez"), 405);
-    assert_non_null(strstr(answer, "\r\nAllow: GET, HEAD\r\n"));
+    assert_non_null(strstr(answer, "\r\nallow: GET, HEAD\r\n"));
     assert_int_equal(request("DELETE", "/metrics"), 405);
     assert_int_equal(request("HEAD", "/livez"), 200);
     assert_string_equal(body(), "");
@@ -189,8 +199,48 @@ static void test_metrics_type(void **state)
     (void)state;
     assert_int_equal(request("GET", "/metrics"), 200);
     assert_non_null(
-        strstr(answer, "\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n"));
+        strstr(answer, "\r\ncontent-type: text/plain; version=0.0.4; charset=utf-8\r\n"));
     assert_non_null(strstr(body(), "\nstrongroom_term 7\n"));
+}
+
+static void test_serves_only_pages(void **state)
+{
+    (void)state;
+    assert_int_equal(request("POST", "/v3/kv/range"), 404);
+    assert_int_equal(
+        exchange("POST /etcdserverpb.KV/Range HTTP/1.1\r\nContent-Type: application/grpc\r\n\r\n"),
+        404);
+    assert_int_equal(exchange("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), 400);
+}
+
+static void test_other_origins_cannot_read_pages(void **state)
+{
+    (void)state;
+    assert_int_equal(request("OPTIONS", "/status"), 405);
+    assert_int_equal(request("GET", "/status"), 200);
+    assert_null(strcasestr(answer, "access-control-"));
+    assert_non_null(strstr(answer, "\r\ncontent-security-policy: default-src 'none';"));
+    assert_non_null(strstr(answer, "\r\nx-content-type-options: nosniff\r\n"));
+    assert_non_null(strstr(answer, "\r\ncache-control: no-store\r\n"));
+}
+
+/* Silent connections time out after 3 s, so these send a complete request. */
+static void test_connection_limit(void **state)
+{
+    (void)state;
+    static const char text[] = "GET /livez HTTP/1.1\r\n\r\n";
+    struct pollfd held[64];
+    for (size_t i = 0; i < 64; i++) {
+        held[i] = (struct pollfd){.fd = connect_to_port(), .events = POLLRDHUP};
+        assert_int_equal(send(held[i].fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
+        assert_true(recv(held[i].fd, answer, sizeof(answer), 0) > 0);
+    }
+    assert_int_equal(poll(held, 64, 0), 0);
+    assert_int_equal(request("GET", "/livez"), 200);
+    assert_int_equal(poll(held, 64, 5000), 1);
+    for (size_t i = 0; i < 64; i++) {
+        close(held[i].fd);
+    }
 }
 
 static void test_address_taken(void **state)
@@ -210,6 +260,7 @@ static void test_address_taken(void **state)
 /* ---- TLS ---- */
 
 static char dir[256];
+static struct sr_tls_port *tls_port;
 
 /* Two authorities in directories of their own; the admin port believes the first. */
 static void make_certificates(const char *authority)
@@ -262,9 +313,12 @@ static int start_with_tls(void **state)
     struct sr_tls_files files = {.certificate = file("ours/n1.crt"),
                                  .private_key = file("ours/n1.key"),
                                  .ca = file("ours/ca.crt")};
+    struct sr_tls_bundle *bundle = NULL;
+    struct sr_err err = {0};
+    assert_int_equal(sr_tls_bundle_load(&files, &bundle, &err), SR_OK);
+    files.port = tls_port = sr_tls_port_new(bundle);
     struct sr_admin_options options = fake_options();
     options.tls = &files;
-    struct sr_err err = {0};
     if (sr_admin_start(&options, &admin, &err) != SR_OK) {
         print_error("%s\n", err.text);
         return -1;
@@ -275,6 +329,7 @@ static int start_with_tls(void **state)
 static int stop_with_tls(void **state)
 {
     stop(state);
+    sr_tls_port_free(tls_port);
     static const char *const made[] = {"ca.crt", "ca.key",    "n1.crt",
                                        "n1.key", "alice.crt", "alice.key"};
     for (size_t i = 0; i < 2; i++) {
@@ -289,59 +344,57 @@ static int stop_with_tls(void **state)
     return rmdir(dir);
 }
 
-/* GET /livez over TLS with the certificate of @who ("ours/alice"; NULL: none), under
- * @priorities. The HTTP status, or 0 when the connection failed. */
-static int request_tls(const char *who, const char *priorities)
+/* Connects with the certificate @who ("ours/alice"; NULL: none) and TLS @version. */
+static SSL *connect_tls(const char *who, int version)
 {
-    gnutls_certificate_credentials_t credentials = NULL;
-    assert_int_equal(gnutls_certificate_allocate_credentials(&credentials), 0);
-    assert_int_equal(gnutls_certificate_set_x509_trust_file(credentials, file("ours/ca.crt"),
-                                                            GNUTLS_X509_FMT_PEM),
-                     1);
+    SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
+    assert_int_equal(SSL_CTX_set_max_proto_version(ctx, version), 1);
     if (who != NULL) {
-        char names[2][64];
-        snprintf(names[0], sizeof(names[0]), "%s.crt", who);
-        snprintf(names[1], sizeof(names[1]), "%s.key", who);
-        assert_int_equal(gnutls_certificate_set_x509_key_file(credentials, file(names[0]),
-                                                              file(names[1]), GNUTLS_X509_FMT_PEM),
-                         0);
+        char name[64];
+        snprintf(name, sizeof(name), "%s.crt", who);
+        assert_int_equal(SSL_CTX_use_certificate_chain_file(ctx, file(name)), 1);
+        snprintf(name, sizeof(name), "%s.key", who);
+        assert_int_equal(SSL_CTX_use_PrivateKey_file(ctx, file(name), SSL_FILETYPE_PEM), 1);
     }
-    gnutls_session_t session = NULL;
-    /* Send what we have even if the server's list of authorities does not name its own. */
-    assert_int_equal(gnutls_init(&session, GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT), 0);
-    assert_int_equal(gnutls_priority_set_direct(session, priorities, NULL), 0);
-    assert_int_equal(gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, credentials), 0);
-    int fd = connect_to_admin();
-    gnutls_transport_set_int(session, fd);
-    static const char text[] = "GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
-    int status = 0;
-    if (gnutls_handshake(session) == 0 && gnutls_record_send(session, text, sizeof(text) - 1) > 0) {
-        ssize_t n = gnutls_record_recv(session, answer, sizeof(answer) - 1);
-        answer[n > 0 ? n : 0] = 0;
-        status = n > 0 ? status_of_answer() : 0;
-    }
-    gnutls_deinit(session);
-    gnutls_certificate_free_credentials(credentials);
-    close(fd);
-    return status;
+    SSL *ssl = SSL_new(ctx);
+    SSL_CTX_free(ctx);
+    BIO *socket = BIO_new_socket(connect_to_port(), BIO_CLOSE);
+    SSL_set_bio(ssl, socket, socket);
+    SSL_set_connect_state(ssl);
+    return ssl;
 }
 
-#define TLS_1_3 "NORMAL:-VERS-ALL:+VERS-TLS1.3"
-#define TLS_1_2 "NORMAL:-VERS-ALL:+VERS-TLS1.2"
+/* Returns the HTTP status of /livez, or 0 if the connection failed. */
+static int get_livez(SSL *ssl)
+{
+    static const char text[] = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
+    int size =
+        SSL_write(ssl, text, sizeof(text) - 1) > 0 ? SSL_read(ssl, answer, sizeof(answer) - 1) : 0;
+    answer[size > 0 ? size : 0] = 0;
+    return size > 0 ? status_of_answer() : 0;
+}
+
+static int request_tls(const char *who, int version)
+{
+    SSL *ssl = connect_tls(who, version);
+    int status = get_livez(ssl);
+    SSL_free(ssl);
+    return status;
+}
 
 static void test_tls(void **state)
 {
     (void)state;
-    assert_int_equal(request_tls("ours/alice", TLS_1_3), 200);
-    assert_int_equal(request_tls("ours/n1", TLS_1_3), 200); /* a node may look at another */
+    assert_int_equal(request_tls("ours/alice", TLS1_3_VERSION), 200);
+    assert_int_equal(request_tls("ours/n1", TLS1_3_VERSION), 200); /* a node may look at another */
 }
 
 static void test_tls_refuses(void **state)
 {
     (void)state;
-    assert_int_equal(request_tls(NULL, TLS_1_3), 0);
-    assert_int_equal(request_tls("theirs/alice", TLS_1_3), 403);
-    assert_int_equal(request_tls("ours/alice", TLS_1_2), 0);
+    assert_int_equal(request_tls(NULL, TLS1_3_VERSION), 0);
+    assert_int_equal(request_tls("theirs/alice", TLS1_3_VERSION), 0);
+    assert_int_equal(request_tls("ours/alice", TLS1_2_VERSION), 0);
 }
 
 static void test_tls_files(void **state)
@@ -375,17 +428,65 @@ static void test_tls_takes_new_files(void **state)
                                  .ca = file("theirs/ca.crt")};
     struct sr_tls_bundle *bundle = NULL;
     assert_int_equal(sr_tls_bundle_load(&files, &bundle, &err), SR_INVALID);
-    assert_int_equal(request_tls("ours/alice", TLS_1_3), 200);
+    assert_int_equal(request_tls("ours/alice", TLS1_3_VERSION), 200);
     files = (struct sr_tls_files){.certificate = file("theirs/n1.crt"),
                                   .private_key = file("theirs/n1.key"),
                                   .ca = file("theirs/ca.crt")};
-    if (sr_tls_bundle_load(&files, &bundle, &err) != SR_OK ||
-        sr_admin_renew_tls(admin, bundle, &err) != SR_OK) {
-        fail_msg("%s", err.text);
-    }
-    sr_tls_bundle_free(bundle);
-    assert_int_equal(request_tls("theirs/alice", TLS_1_3), 200);
-    assert_int_equal(request_tls("ours/alice", TLS_1_3), 403);
+    assert_int_equal(sr_tls_bundle_load(&files, &bundle, &err), SR_OK);
+    SSL *old = connect_tls("ours/alice", TLS1_3_VERSION);
+    assert_int_equal(get_livez(old), 200);
+    sr_tls_port_set(tls_port, bundle);
+    assert_int_equal(request_tls("theirs/alice", TLS1_3_VERSION), 200);
+    assert_int_equal(request_tls("ours/alice", TLS1_3_VERSION), 0);
+    assert_int_equal(poll(&(struct pollfd){.fd = SSL_get_fd(old), .events = POLLRDHUP}, 1, 5000),
+                     1);
+    SSL_free(old);
+}
+
+static void on_call(void *arg, struct sr_call *call)
+{
+    (void)arg;
+    (void)call;
+}
+
+static void on_msg(void *arg, struct sr_msg *list)
+{
+    (void)arg;
+    (void)list;
+}
+
+static void on_tick(void *arg, uint64_t now_ns)
+{
+    (void)arg;
+    (void)now_ns;
+}
+
+/* The monitoring CA did not issue the port's own certificate, which `node debug` presents. */
+static void test_only_the_admin_port_accepts_its_own_certificate(void **state)
+{
+    (void)state;
+    struct sr_err err = {0};
+    struct sr_tls_files files = {.certificate = file("ours/n1.crt"),
+                                 .private_key = file("ours/n1.key"),
+                                 .ca = file("theirs/ca.crt")};
+    struct sr_tls_bundle *bundle = NULL;
+    assert_int_equal(sr_tls_bundle_load(&files, &bundle, &err), SR_OK);
+    sr_tls_port_set(tls_port, bundle);
+    assert_int_equal(request_tls("ours/n1", TLS1_3_VERSION), 200);
+    assert_int_equal(request_tls("ours/alice", TLS1_3_VERSION), 0);
+
+    struct sr_rpc_options options = {
+        .listen = "127.0.0.1:0", .tls = &(struct sr_tls_files){.port = tls_port}, .loop_count = 1};
+    struct sr_rpc_handler handler = {
+        .on_call = on_call, .on_cancel = on_call, .on_msg = on_msg, .on_tick = on_tick};
+    assert_int_equal(sr_rpc_open(&options, &client_port, &err), SR_OK);
+    sr_rpc_set_handler(client_port, 0, &handler);
+    sr_rpc_start(client_port);
+    assert_int_equal(request_tls("theirs/alice", TLS1_3_VERSION), 404);
+    assert_int_equal(request_tls("ours/n1", TLS1_3_VERSION), 0);
+    sr_rpc_stop(client_port);
+    sr_rpc_free(client_port);
+    client_port = NULL;
 }
 
 int main(void)
@@ -399,11 +500,17 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_quarantined, start, stop),
         cmocka_unit_test_setup_teardown(test_routes, start, stop),
         cmocka_unit_test_setup_teardown(test_metrics_type, start, stop),
+        cmocka_unit_test_setup_teardown(test_serves_only_pages, start, stop),
+        cmocka_unit_test_setup_teardown(test_other_origins_cannot_read_pages, start, stop),
+        cmocka_unit_test_setup_teardown(test_connection_limit, start, stop),
         cmocka_unit_test_setup_teardown(test_address_taken, start, stop),
         cmocka_unit_test_setup_teardown(test_tls, start_with_tls, stop_with_tls),
         cmocka_unit_test_setup_teardown(test_tls_refuses, start_with_tls, stop_with_tls),
         cmocka_unit_test_setup_teardown(test_tls_files, start_with_tls, stop_with_tls),
         cmocka_unit_test_setup_teardown(test_tls_takes_new_files, start_with_tls, stop_with_tls),
+        cmocka_unit_test_setup_teardown(test_only_the_admin_port_accepts_its_own_certificate,
+                                        start_with_tls, stop_with_tls),
     };
+    signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

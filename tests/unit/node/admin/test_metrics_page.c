@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "node/admin/exposition.h"
-#include "node/admin/members_page.h"
 #include "node/admin/metrics_page.h"
+#include "node/admin/status_page.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/node/admin/fakes.h"
 

@@ -22,6 +22,13 @@ struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_t
     return &fake_stream;
 }
 
+struct sr_stream *sr_stream_accept_plaintext(uv_loop_t *loop, uv_os_sock_t fd,
+                                             const struct sr_stream_events *events, void *arg,
+                                             struct sr_err *err)
+{
+    return sr_stream_accept(loop, fd, NULL, 0, events, arg, err);
+}
+
 void sr_stream_write(struct sr_stream *self, const void *data, size_t size)
 {
     sr_buf_append(&self->out, data, size);

@@ -20,33 +20,31 @@
 #include "base/json.h"
 #include "node/rpc/http1.h"
 #include "node/rpc/web.h"
+#include "proto/from_json.h"
 
 #define JSON "application/json"
 /* A larger answer is written in pieces of this size, while the client takes it. */
 #define FRAGMENT_BYTES ((size_t)256 * 1024)
 
 /* How HTTP names the errors of gRPC. */
-static const struct {
-    const char *status;
-    const char *reason;
-} http_errors[SR_RPC_CODES] = {
-    [SR_GRPC_OK] = {"200", "OK"},
-    [SR_GRPC_CANCELLED] = {"408", "Request Timeout"},
-    [SR_GRPC_UNKNOWN] = {"500", "Internal Server Error"},
-    [SR_GRPC_INVALID_ARGUMENT] = {"400", "Bad Request"},
-    [SR_GRPC_DEADLINE_EXCEEDED] = {"504", "Gateway Timeout"},
-    [SR_GRPC_NOT_FOUND] = {"404", "Not Found"},
-    [SR_GRPC_ALREADY_EXISTS] = {"409", "Conflict"},
-    [SR_GRPC_PERMISSION_DENIED] = {"403", "Forbidden"},
-    [SR_GRPC_RESOURCE_EXHAUSTED] = {"429", "Too Many Requests"},
-    [SR_GRPC_FAILED_PRECONDITION] = {"400", "Bad Request"},
-    [SR_GRPC_ABORTED] = {"409", "Conflict"},
-    [SR_GRPC_OUT_OF_RANGE] = {"400", "Bad Request"},
-    [SR_GRPC_UNIMPLEMENTED] = {"501", "Not Implemented"},
-    [SR_GRPC_INTERNAL] = {"500", "Internal Server Error"},
-    [SR_GRPC_UNAVAILABLE] = {"503", "Service Unavailable"},
-    [SR_GRPC_DATA_LOSS] = {"500", "Internal Server Error"},
-    [SR_GRPC_UNAUTHENTICATED] = {"401", "Unauthorized"},
+static const char *const http_statuses[SR_RPC_CODES] = {
+    [SR_GRPC_OK] = "200",
+    [SR_GRPC_CANCELLED] = "408",
+    [SR_GRPC_UNKNOWN] = "500",
+    [SR_GRPC_INVALID_ARGUMENT] = "400",
+    [SR_GRPC_DEADLINE_EXCEEDED] = "504",
+    [SR_GRPC_NOT_FOUND] = "404",
+    [SR_GRPC_ALREADY_EXISTS] = "409",
+    [SR_GRPC_PERMISSION_DENIED] = "403",
+    [SR_GRPC_RESOURCE_EXHAUSTED] = "429",
+    [SR_GRPC_FAILED_PRECONDITION] = "400",
+    [SR_GRPC_ABORTED] = "409",
+    [SR_GRPC_OUT_OF_RANGE] = "400",
+    [SR_GRPC_UNIMPLEMENTED] = "501",
+    [SR_GRPC_INTERNAL] = "500",
+    [SR_GRPC_UNAVAILABLE] = "503",
+    [SR_GRPC_DATA_LOSS] = "500",
+    [SR_GRPC_UNAUTHENTICATED] = "401",
 };
 
 /* ---- The head ---- */
@@ -78,9 +76,16 @@ static void begin_response(struct rpc_call *call, const char *status, const char
     add_header(&head, ":status", status);
     add_header(&head, "content-type", type);
     add_header(&head, "date", date);
-    add_header(&head, "access-control-allow-headers", "accept, content-type, authorization");
-    add_header(&head, "access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE");
-    add_header(&head, "access-control-allow-origin", "*");
+    const struct sr_rpc *rpc = call->connection->loop->rpc;
+    if (rpc->is_admin) { /* no CORS: it would let any website read the loopback port */
+        add_header(&head, "content-security-policy", rpc->page_policy);
+        add_header(&head, "x-content-type-options", "nosniff");
+        add_header(&head, "cache-control", "no-store");
+    } else {
+        add_header(&head, "access-control-allow-headers", "accept, content-type, authorization");
+        add_header(&head, "access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE");
+        add_header(&head, "access-control-allow-origin", "*");
+    }
     if (strcmp(status, "405") == 0) {
         add_header(&head, "allow", call->json != NULL ? "POST" : "GET, HEAD");
     }
@@ -147,9 +152,9 @@ static void put_error(struct rpc_call *call, enum sr_grpc_code code, const char 
     if (call->is_stream || call->streams) {
         sr_json_begin(&json, "error", '{');
         sr_json_number(&json, "grpc_code", code);
-        sr_json_number(&json, "http_code", strtoul(http_errors[code].status, NULL, 10));
+        sr_json_number(&json, "http_code", strtoul(http_statuses[code], NULL, 10));
         sr_json_text(&json, "message", text);
-        sr_json_text(&json, "http_status", http_errors[code].reason);
+        sr_json_text(&json, "http_status", rpc_http_reason(http_statuses[code]));
         sr_json_end(&json, '}');
     } else {
         sr_json_text(&json, "error", text);
@@ -166,7 +171,7 @@ void rpc_web_fail(struct rpc_call *call, const char *status, enum sr_grpc_code c
     if (code != SR_GRPC_OK) { /* a stream without any message ends well, too */
         put_error(call, code, text, &call->reply);
     }
-    send_reply(call, status[0] == '2' ? http_errors[code].status : status, JSON);
+    send_reply(call, status[0] == '2' ? http_statuses[code] : status, JSON);
 }
 
 /* ---- What has no length beforehand ---- */
@@ -321,3 +326,136 @@ const struct sr_call_operations rpc_web_operations = {.reply = reply_json,
                                                       .reserve = rpc_call_reserve,
                                                       .resume = rpc_stream_resume,
                                                       .has_space = rpc_stream_has_space};
+
+/* Bytes in base64 take a third more. The rest is room for names and brackets. */
+#define JSON_BYTES_OF(bytes)  ((size_t)(bytes) / 3 * 4 + (size_t)64 * 1024)
+#define STREAM_JSON_BYTES_MAX ((size_t)SR_STREAM_MESSAGE_BYTES_MAX / 3 * 4 + 1024)
+
+/* ---- The head ---- */
+
+static const char *status_text(unsigned status)
+{
+    return status == 200 ? "200" : status == 403 ? "403" : status == 503 ? "503" : "500";
+}
+
+/* Answer with the page of the service that @call asks for. */
+static void respond_with_page(struct rpc_call *call)
+{
+    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
+    char *path = (char *)call->path.data;
+    char *query = strchr(path, '?');
+    if (query != NULL) {
+        *query++ = '\0';
+    }
+    struct sr_rpc_page page = {.path = path,
+                               .query = query == NULL ? "" : query,
+                               .is_anonymous = call->call.is_anonymous,
+                               .status = 200,
+                               .type = "text/plain"};
+    call->connection->page_ns = call->call.started_ns;
+    /* Clients read /version to choose a protocol before they log in. */
+    if (!call->connection->loop->rpc->is_admin && page.is_anonymous &&
+        strcmp(path, "/version") != 0) {
+        rpc_web_respond_text(call, "403", "a client certificate is required\n");
+        return;
+    }
+    bool found = handler->on_page != NULL && handler->on_page(handler->arg, &page);
+    if (!found) {
+        rpc_web_respond_text(call, "404", "404 page not found\n");
+    } else if (call->method == RPC_GET || call->method == RPC_HEAD || page.status == 403) {
+        rpc_web_respond(call, status_text(page.status), page.type, &page.body);
+    } else {
+        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
+    }
+    sr_buf_close(&page.body);
+}
+
+static bool is_below_v3(const char *path)
+{
+    return strncmp(path, "/v3/", 4) == 0 || strncmp(path, "/v3beta/", 8) == 0;
+}
+
+bool rpc_web_begin(struct rpc_call *call)
+{
+    const char *path = call->call.path;
+    struct sr_buf nothing = {0};
+    if (call->connection->loop->rpc->is_admin) {
+        respond_with_page(call);
+        return true;
+    }
+    call->json = sr_gateway_find(sr_bytes_of(path));
+    if (call->method == RPC_OPTIONS) {
+        rpc_web_respond(call, "200", "application/json", &nothing);
+    } else if (call->json != NULL && call->method != RPC_POST) {
+        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
+    } else if (call->json != NULL) {
+        call->call.path = call->json->path;
+        call->call.operations = &rpc_web_operations;
+        return false;
+    } else if (is_below_v3(path)) {
+        rpc_web_respond_text(call, "404", "Not Found\n");
+    } else {
+        respond_with_page(call);
+    }
+    return true;
+}
+
+/* ---- The one message of a call ---- */
+
+static void reject_too_large(struct rpc_call *call, size_t size, size_t size_max)
+{
+    char text[96];
+    snprintf(text, sizeof(text), "grpc: received message larger than max (%zu vs. %zu)", size,
+             size_max);
+    rpc_call_reject(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
+}
+
+void rpc_web_receive(struct rpc_call *call, const uint8_t *data, size_t size)
+{
+    bool is_first = call->body.size == 0;
+    bool has_length = call->content_length != SIZE_MAX;
+    size_t size_max = JSON_BYTES_OF(call->connection->loop->rpc->message_bytes_max);
+    size_t expected = has_length ? call->content_length : size_max;
+    if (expected > size_max || call->body.size + size > size_max) {
+        reject_too_large(call, has_length ? expected : call->body.size + size, size_max);
+        return;
+    }
+    if (is_first) {
+        call->body_expected = expected;
+        rpc_budget_expect(call);
+    }
+    sr_buf_append(&call->body, data, size);
+    rpc_budget_arrived(call, size);
+}
+
+bool rpc_web_unpack(struct rpc_call *call, struct sr_bytes json, struct sr_buf *out)
+{
+    struct sr_err err = {0};
+    if (sr_from_json(call->json->request, json, out, &err) != SR_OK) {
+        rpc_call_reject(call, SR_GRPC_INVALID_ARGUMENT, err.text);
+        return false;
+    }
+    size_t size_max = call->is_stream ? SR_STREAM_MESSAGE_BYTES_MAX
+                                      : call->connection->loop->rpc->message_bytes_max;
+    if (out->size > size_max) {
+        reject_too_large(call, out->size, size_max);
+        return false;
+    }
+    return true;
+}
+
+/* ---- The messages of a stream ---- */
+
+bool rpc_web_next_value(struct rpc_call *call, size_t at, struct sr_bytes *ret)
+{
+    if (at == call->body.size) {
+        return false;
+    }
+    struct sr_bytes text = {call->body.data + at, call->body.size - at};
+    size_t size = sr_json_scan(&call->scan, text);
+    if (size == 0 && text.size > STREAM_JSON_BYTES_MAX) {
+        reject_too_large(call, text.size, STREAM_JSON_BYTES_MAX);
+    }
+    *ret = (struct sr_bytes){text.data, size};
+    return size > 0;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds GET /status: the cluster as this node sees it, in JSON. The membership is the one that
+ * this node has applied; the progress of each member is what the leader last reported.
+ */
+#ifndef SR_NODE_ADMIN_STATUS_PAGE_H
+#define SR_NODE_ADMIN_STATUS_PAGE_H
+
+#include "base/json.h"
+#include "node/admin/admin.h"
+
+void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page);
+/* Appends the field "backup". */
+void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json);
+
+#endif
