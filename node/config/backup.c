@@ -51,8 +51,8 @@ static int check_times(const struct sr_config_source *source, const struct sr_co
     return SR_OK;
 }
 
-/* Data may have to stay in some regions. This checks only what the file says; the target itself
- * also asks where its bucket really is. */
+/* Checks the configured region against allowed_regions. The target later verifies the bucket's
+ * actual region. */
 static int check_region(const struct sr_config_source *source,
                         const struct sr_config_backup *backup, unsigned i, struct sr_err *err)
 {
@@ -74,7 +74,7 @@ static int check_region(const struct sr_config_source *source,
                             "\"%s\" is not in backup.allowed_regions", region);
 }
 
-/* Slashes at the end make no difference. */
+/* Ignores trailing slashes. */
 static bool is_same_url(const char *url, const char *other)
 {
     size_t size = strlen(url);
@@ -94,8 +94,8 @@ static bool is_same_text(const char *text, const char *other)
     return text == NULL || other == NULL ? text == other : strcmp(text, other) == 0;
 }
 
-/* Let the target check its settings. Only those can be refused here: a directory may be missing
- * just because it is not mounted yet. */
+/* Lets the target validate its settings. Other errors are ignored here: a directory may be missing
+ * only because it is not mounted yet. */
 static int check_opens(const struct sr_config_source *source, const struct sr_config_backup *backup,
                        unsigned i, struct sr_err *err)
 {
@@ -149,11 +149,11 @@ static int check_target(const struct sr_config_source *source,
     return status == SR_OK ? check_opens(source, backup, i, err) : status;
 }
 
-/* The backups that are kept, of all targets together, must fit into the cluster's catalogue. */
+/* The retained backups of all targets must fit into the backup catalog. */
 static int check_retention(const struct sr_config_source *source,
                            const struct sr_config_backup *backup, struct sr_err *err)
 {
-    /* One more: the last backup that a test has restored stays in any case. */
+    /* Plus one, because the newest tested backup is always kept. */
     uint64_t kept = (uint64_t)backup->retention.last + backup->retention.daily +
                     backup->retention.monthly + backup->retention.yearly + 1;
     size_t capacity = sr_config_backup_capacity(backup->targets_count);

@@ -21,9 +21,9 @@
 #include "node/config/validate.h"
 #include "storage/encryption/name_cipher.h"
 
-/* ---- Ids ---- */
+/* ---- IDs ---- */
 
-/* The first 8 bytes of SHA-256 over @text. So all nodes find the same id, at every start. */
+/* Returns the first 8 bytes of the SHA-256 of @text, so that every node derives the same ID. */
 static uint64_t id_of(const struct sr_buf *text)
 {
     uint8_t digest[32];
@@ -31,8 +31,7 @@ static uint64_t id_of(const struct sr_buf *text)
     return sr_get_u64(digest);
 }
 
-/* Append @name with its final 0. No name contains a 0, so two different lists of names never give
- * the same text. */
+/* Appends @name and its terminator, so that different lists of names never give the same text. */
 static void append_name(struct sr_buf *text, const char *name)
 {
     sr_buf_append(text, name, strlen(name) + 1);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The configuration of a node: one YAML file, read at the start and at a reload.
- * deploy/strongroom.yaml documents every field. A field that is unknown or of the wrong type is
- * refused; the error names file, line and field.
+ * Loads a node's configuration from one YAML file, at startup and on reload. deploy/strongroom.yaml
+ * documents every key, and schema.c has the ranges and defaults.
  */
 #ifndef SR_NODE_CONFIG_CONFIG_H
 #define SR_NODE_CONFIG_CONFIG_H
@@ -21,14 +20,14 @@ struct sr_config_tls {
     char *private_key;
     char *ca;
     char *crl;      /* revocation lists; NULL: none */
-    bool crl_warns; /* crl_expired is "warn", not "refuse" */
+    bool crl_warns; /* crl_expired is "warn", not "reject" */
     /* client_certificates is "optional", not "required". Client port only. */
     bool client_certificate_optional;
 };
 
 struct sr_config_member {
     char *name; /* [a-z0-9-], at most 63; also the DNS name in its peer certificate */
-    char *zone; /* as name */
+    char *zone; /* same syntax as name */
     char *peer_address;
     char **client_urls; /* https://host:port */
     unsigned client_urls_count;
@@ -36,13 +35,13 @@ struct sr_config_member {
 };
 
 struct sr_config {
-    char *name; /* this node's own; one of cluster.members has it */
+    char *name; /* of this node; it is in cluster.members */
     char *data_dir;
     uint64_t memory_limit_bytes; /* 0, the default: that of the cgroup or the machine */
-    char *master_key_file; /* exactly one of these three is not NULL: see sr_config_master_key */
+    char *master_key_file;       /* exactly one of these three is set */
     char *master_key_command;
     char *master_key_credential;
-    struct { /* when keys change by themselves; 0: never */
+    struct { /* limits for automatic key rotation; 0: never */
         uint64_t master_key_max_age_ms;
         uint64_t master_key_check_interval_ms; /* how often master_key_command is tested */
         uint64_t data_key_max_age_ms;
@@ -56,7 +55,7 @@ struct sr_config {
         char *name;
         struct sr_config_member *members;
         unsigned members_count;
-        /* NULL: this node is one of those that create the cluster. */
+        /* NULL for an initial member. */
         struct sr_config_join {
             char **peers; /* host:port of members */
             unsigned peers_count;
@@ -65,15 +64,14 @@ struct sr_config {
         bool joined; /* members and id came from the cluster, not the file (node/cluster/join.h) */
         char **preferred_zones; /* where the leader should be, the best zone first */
         unsigned preferred_zones_count;
-        char **administrators; /* identities that may change the cluster; none given: all may */
+        char **administrators; /* identities that may change the cluster; empty: all */
         unsigned administrators_count;
-        char **sealers; /* identities that may seal; none given: the administrators by name */
+        char **sealers; /* identities that may seal; empty: the listed administrators */
         unsigned sealers_count;
-        unsigned
-            zone_failure_tolerance; /* how many zones the cluster must be able to lose; default 1 */
+        unsigned zone_failure_tolerance;
         unsigned consistency_check_interval_ms;
         unsigned bootstrap_delay_ms;
-        uint64_t clock_confirmed_ms; /* since 1970 (base/checked_clock.h); default 0 */
+        uint64_t clock_confirmed_ms; /* since 1970 (base/checked_clock.h); 0: none */
         unsigned max_feature_level;
         /* A hash of name and the members' names; with joined, the cluster ID. Otherwise only the
          * data directory knows the cluster ID (node/datadir/datadir.h). */
@@ -82,7 +80,7 @@ struct sr_config {
     struct {
         char *listen;
         struct sr_config_tls tls;
-        unsigned threads; /* 0: as many as cores, at most 8 */
+        unsigned threads; /* 0: see sr_config_client_threads */
         unsigned max_connections;
         unsigned max_request_bytes;
         unsigned request_timeout_ms;
@@ -95,7 +93,7 @@ struct sr_config {
         struct sr_config_address_override {
             char *name;
             char *peer_address;
-        } * address_overrides; /* addresses that count more than those in the cluster's record */
+        } * address_overrides; /* take precedence over the addresses in the membership */
         unsigned address_overrides_count;
     } peer;
     struct {
@@ -111,9 +109,9 @@ struct sr_config {
         uint64_t memtable_bytes;
         uint64_t disk_reserve_bytes;
         uint64_t quota_bytes;          /* 0, the default: only the disk limits the database */
-        uint64_t history_retention_ms; /* default 30 days, unless the next is set; 0: no limit */
-        uint64_t history_retention_revisions; /* default 0: no limit; only one of the two */
-        uint64_t start_check_bytes;           /* default 64 MiB; 0: a start checks everything */
+        uint64_t history_retention_ms; /* 0: no limit */
+        uint64_t history_retention_revisions; /* 0: no limit; only one of the two is set */
+        uint64_t start_check_bytes;           /* 0: startup checks everything */
         uint64_t scrub_bytes_per_second;
         uint64_t scrub_interval_ms;
     } storage;
@@ -121,14 +119,14 @@ struct sr_config {
         bool required; /* authentication is always on (decision 0083) */
         unsigned password_min_length;
         unsigned password_min_classes;
-        unsigned max_login_attempts; /* default 10; 0: nobody is locked out */
+        unsigned max_login_attempts; /* 0: no lockout */
         uint64_t lockout_duration_ms;
         uint64_t token_idle_timeout_ms;
         uint64_t token_max_age_ms;
     } auth;
     struct {
         bool enabled;
-        char **read_prefixes; /* prefixes */
+        char **read_prefixes;
         unsigned read_prefixes_count;
         uint64_t retention_ms;
         uint64_t budget_bytes; /* 0, the default: half of the database's size limit */
@@ -157,21 +155,22 @@ struct sr_config {
     } log;
 };
 
-/* Read and validate @path. SR_NOT_FOUND, SR_INVALID: "<file>:<line>: <field>: <reason>". */
+/* Reads and validates @path. The caller frees @ret with sr_config_free. Errors: SR_NOT_FOUND,
+ * SR_IO, and SR_INVALID with the text "<file>:<line>: <key>: <reason>". */
 int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err);
-void sr_config_free(struct sr_config *config); /* NULL is fine */
+void sr_config_free(struct sr_config *config); /* accepts NULL */
 /* Sets the numbers and choices of a zeroed @config to their defaults, and allocates nothing. */
 void sr_config_set_defaults(struct sr_config *config);
-/* Replace cluster.members by @members, which is taken over. One of @members must be this node's
- * present entry, with the same pointers; the other present entries are freed. */
+/* Replaces cluster.members with @members, and takes ownership of it. One of @members must be this
+ * node's current entry, with the same pointers. The other current entries are freed. */
 void sr_config_set_members(struct sr_config *config, struct sr_config_member *members,
                            unsigned count);
-/* How many client loops to run: client.threads, or one for two cores when that is 0; at most @max.
- */
+/* Returns the number of client event loops: client.threads, or half the cores if that is 0, and at
+ * most @max. */
 unsigned sr_config_client_threads(const struct sr_config *config, unsigned max);
-/* Where the master key comes from. The texts belong to @config. */
+/* Returns the source of the master key. It borrows strings from @config. */
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config);
-/* This node's own entry. */
+/* Returns this node's entry in cluster.members. */
 const struct sr_config_member *sr_config_self(const struct sr_config *config);
 
 #endif

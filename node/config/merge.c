@@ -88,7 +88,7 @@ static void merge_self(struct sr_config_member *own, const struct sr_config_memb
     for (unsigned i = 0; same && i < own->client_urls_count; i++) {
         same = strcmp(own->client_urls[i], fresh->client_urls[i]) == 0;
     }
-    /* Addresses change together with the ports that listen there. */
+    /* Addresses can change only together with the listeners. */
     if (!same) {
         sr_settings_add(&changes->need_restart, "cluster.members.client_urls");
     }

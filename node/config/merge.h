@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a running node takes from a configuration that it has read again (decision 0066).
+ * Merges a reloaded configuration into the running one (decision 0066).
  */
 #ifndef SR_NODE_CONFIG_MERGE_H
 #define SR_NODE_CONFIG_MERGE_H
@@ -21,20 +21,20 @@ struct sr_config_changes {
     struct sr_settings need_restart;
 };
 
-/* A configuration whose texts and lists are borrowed. It must not be moved. */
+/* A configuration that borrows its strings and lists. It must not be moved. */
 struct sr_config_merged {
     struct sr_config config;
     struct sr_config_member members[SR_MEMBERS_MAX];
 };
 
-/* Fill @ret with @running, and with those settings of @fresh that can change without a restart.
- * Both must outlive it. The differences are added to @changes. */
+/* Fills @ret with @running and the reloadable settings of @fresh, both of which must outlive it.
+ * Adds the names of the settings that differ to @changes. */
 void sr_config_merge(const struct sr_config *running, const struct sr_config *fresh,
                      struct sr_config_merged *ret, struct sr_config_changes *changes);
 
-/* Add a copy of @name. */
+/* Adds a copy of @name. */
 void sr_settings_add(struct sr_settings *settings, const char *name);
-/* Whether one of the names begins with @prefix. */
+/* Returns whether any name starts with @prefix. */
 bool sr_settings_have(const struct sr_settings *settings, const char *prefix);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The list names what may be shown. So a new field is hidden until somebody has thought about it.
+ * Redacts a configuration file with an allowlist, so that a new key is hidden by default.
  */
 #include "node/config/redact.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Walks the events of the YAML parser once and notes path, line and text of each field. libcyaml
- * reads the same text again (schema.c): it knows the types, but not the exact lines of its errors.
+ * Parses a configuration file with libyaml, and records the path, line, and text of each field.
  */
 #include "node/config/source.h"
 
@@ -45,7 +44,7 @@ static int read_all(int fd, struct sr_config_source *source, struct sr_err *err)
             return sr_err_errno(err, SR_IO, errno, "%s", source->file);
         }
         if (n == 0) {
-            break; /* the file has become shorter meanwhile */
+            break; /* the file was truncated meanwhile */
         }
         used += (size_t)n;
     }
@@ -72,7 +71,7 @@ struct level {
     bool has_key;     /* mapping: the key has been read, its value comes next */
     size_t path_size; /* of the path of this level itself */
     unsigned next;    /* list: index of the next entry */
-    size_t key_line;  /* mapping: where the key stands */
+    size_t key_line;  /* mapping: the line of the key */
 };
 
 struct walk {
@@ -88,7 +87,7 @@ static int reject_at(const struct sr_config_source *source, struct sr_err *err, 
     return sr_err_set(err, SR_INVALID, "%s:%zu: %s", source->file, line, reason);
 }
 
-/* Put ".key" or "[3]" after the path of the innermost level. */
+/* Appends ".key" or "[3]" to the path of the innermost level. */
 static void extend_path(struct walk *walk, const char *key)
 {
     struct level *level = &walk->levels[walk->depth - 1];
@@ -106,7 +105,7 @@ static int add_field(struct walk *walk, size_t line, const char *scalar, bool is
 {
     struct sr_config_source *source = walk->source;
     if (source->field_count == FIELDS_MAX) {
-        return reject_at(source, err, line, "more fields than any configuration has");
+        return reject_at(source, err, line, "too many fields");
     }
     struct sr_config_field *field = &source->fields[source->field_count++];
     field->path = sr_strdup(walk->path);
@@ -116,8 +115,8 @@ static int add_field(struct walk *walk, size_t line, const char *scalar, bool is
     return SR_OK;
 }
 
-/* A value comes in the innermost level, at @line. Returns the line where people look for it: that
- * of its key, if it has one. */
+/* Starts a value at @line in the innermost level. Returns the line to report for it: that of its
+ * key, if it has one. */
 static size_t begin_value(struct walk *walk, size_t line)
 {
     struct level *level = &walk->levels[walk->depth - 1];
@@ -145,8 +144,8 @@ static int on_scalar(struct walk *walk, size_t line, const char *text, struct sr
                 "a field name must not be empty or contain dots or brackets; nest the fields");
         }
         if (sr_config_source_find(walk->source, walk->path) != NULL) {
-            return sr_err_set(err, SR_INVALID, "%s:%zu: %s: given twice", walk->source->file, line,
-                              walk->path);
+            return sr_err_set(err, SR_INVALID, "%s:%zu: %s: duplicate field", walk->source->file,
+                              line, walk->path);
         }
         return SR_OK;
     }
@@ -156,7 +155,7 @@ static int on_scalar(struct walk *walk, size_t line, const char *text, struct sr
 static int on_open(struct walk *walk, size_t line, bool is_list, struct sr_err *err)
 {
     if (walk->depth == DEPTH_MAX) {
-        return reject_at(walk->source, err, line, "nested deeper than any configuration is");
+        return reject_at(walk->source, err, line, "nested too deeply");
     }
     if (walk->depth == 0) {
         if (is_list) {
@@ -232,7 +231,7 @@ int sr_config_source_open(struct sr_config_source *source, const char *file, str
     }
     yaml_parser_t parser;
     if (!yaml_parser_initialize(&parser)) {
-        return sr_err_set(err, SR_INTERNAL, "%s: the YAML parser does not start", file);
+        return sr_err_set(err, SR_INTERNAL, "%s: failed to initialize the YAML parser", file);
     }
     yaml_parser_set_input_string(&parser, source->text.data, source->text.size);
     source->fields = sr_calloc(FIELDS_MAX, sizeof(*source->fields));
@@ -256,7 +255,7 @@ void sr_config_source_close(struct sr_config_source *source)
     *source = (struct sr_config_source){0};
 }
 
-/* ---- Asking ---- */
+/* ---- Lookup ---- */
 
 const struct sr_config_field *sr_config_source_find(const struct sr_config_source *source,
                                                     const char *path)

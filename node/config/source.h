@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A configuration file as text, and the line of every field in it, so that errors can name the
- * line. Inside node/config only.
+ * Parses a configuration file into a list of fields with their line numbers, for error messages.
+ * For node/config only.
  */
 #ifndef SR_NODE_CONFIG_SOURCE_H
 #define SR_NODE_CONFIG_SOURCE_H
@@ -13,8 +13,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* The longest path of a field. "cluster.members[8].client_urls[15]" is one; the rest is for names
- * with typing errors. */
+/* The longest path of a field, such as "cluster.members[8].client_urls[15]", with space for
+ * misspelled names. */
 #define SR_CONFIG_PATH_MAX 256
 
 struct sr_config_field {
@@ -31,17 +31,17 @@ struct sr_config_source {
     size_t field_count;
 };
 
-/* Read @file, which must be YAML: one mapping, without aliases. The text @file must live as long as
- * the source. SR_NOT_FOUND, SR_IO, SR_INVALID. Close the source also after an error. */
+/* Reads @file, which must be one YAML mapping without aliases. The string @file must outlive the
+ * source. Close the source even after an error: SR_NOT_FOUND, SR_IO, or SR_INVALID. */
 int sr_config_source_open(struct sr_config_source *source, const char *file, struct sr_err *err);
 void sr_config_source_close(struct sr_config_source *source);
 
-/* The field at @path, or NULL when the file does not have it. */
+/* Returns the field at @path, or NULL if the file does not have it. */
 const struct sr_config_field *sr_config_source_find(const struct sr_config_source *source,
                                                     const char *path);
 
-/* Fill @err with "<file>:<line>: <path>: <reason>" and return SR_INVALID. When the file does not
- * have the field, the line is that of the nearest field around it. */
+/* Sets @err to "<file>:<line>: <path>: <reason>" and returns SR_INVALID. If the file does not have
+ * the field, the line is that of the nearest enclosing field. */
 int sr_config_reject(const struct sr_config_source *source, struct sr_err *err, const char *path,
                      const char *reason, ...) __attribute__((format(printf, 4, 5)));
 

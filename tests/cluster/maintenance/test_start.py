@@ -51,9 +51,9 @@ def test_wrong_configuration(one_node, change, field):
 def test_configuration_names_the_line(one_node):
     node = one_node.nodes[0]
     lines = to_yaml(node.config()).splitlines()
-    lines.insert(3, "surprise: 1")
+    lines.insert(2, "surprise: 1")
     node.config_path.write_text("\n".join(lines) + "\n")
-    expect_exit(node, 2, f"{node.config_path}:4: surprise")
+    expect_exit(node, 2, f"{node.config_path}:3: surprise")
 
 
 @pytest.mark.parametrize("text", ["", "name: [", "\t\tname: x", "name: a\nname: b\n", "- 1\n"],

@@ -252,9 +252,9 @@ static const struct wrong wrongs[] = {
     {"  listen: 0.0.0.0:2379\n", "  listen: 0.0.0.0:2379\n  speed: 3\n",
      "19: client.speed: unknown field"},
     {NULL, "log: {colour: red}\n", "26: log.colour: unknown field"},
-    {NULL, "name: n1\n", "26: name: given twice"},
+    {NULL, "name: n1\n", "26: name: duplicate field"},
     {"      zone: a\n", "      zone: a\n      zone: b\n",
-     "9: cluster.members[0].zone: given twice"},
+     "9: cluster.members[0].zone: duplicate field"},
 
     /* Types. */
     {"name: n2\n", "name: [n2]\n", "1: name: must be a single value"},
@@ -426,11 +426,11 @@ static const struct wrong wrongs[] = {
     /* YAML itself. */
     {"name: n2\n", "name: &n n2\n", NULL},
     {"encryption: {master_key: {file: /etc/strongroom/master.key}}\n",
-     "encryption.master_key.file: *n\n", "3: aliases are not supported"},
+     "encryption: *n\n", "3: aliases are not supported"},
     {NULL, "---\nname: x\n", "26: a second document; one is expected"},
     {NULL, "log: [\n", "27: did not find expected node content"},
     {NULL, "log: {a: {b: {c: {d: {e: {f: {g: {h: 1}}}}}}}}\n",
-     "26: nested deeper than any configuration is"},
+     "26: nested too deeply"},
     {NULL, "? [a]\n: b\n", "26: the name of a field must be text"},
 };
 
