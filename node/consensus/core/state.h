@@ -220,7 +220,7 @@ struct sr_core_peer {
     bool went_down;
     bool hinted;           /* it has reported @hint */
     uint64_t hint;         /* its last index */
-    uint64_t append_term;  /* of the last AppendEntries it sent us */
+    uint64_t append_term;  /* of the last AppendEntries received from it */
     uint64_t responded_ms; /* its last AppendEntries response in this term; 0: none */
     bool impaired;         /* as reported in that response: see sr_core_is_impaired */
     /* The last successful response sent to it (commits.c). */
