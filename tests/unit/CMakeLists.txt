@@ -1,23 +1,23 @@
-# What takes longest begins first, or the others would end and wait for it. image_transfer and the
-# refused ones mostly wait.
-set(longest image_transfer peers_members archive_memory restore_signer store_pages raftlog_damage raftlog_crash
-    restore_clocks restore_plan peers_refused stream_refused offsite_lane store_model image requests restore_fetch
-    restore_verify restore_parallel staged consensus_seeds command)
+# The longest tests start first, so that they do not run alone at the end. snapshot_transfer and
+# the *_rejected tests spend most of their time waiting.
+set(longest snapshot_transfer peers_members archive_memory restore_signer store_pages raftlog_corruption
+    raftlog_crash restore_clocks restore_plan peers_rejected stream_rejected backup_job store_model snapshot
+    request_ids restore_fetch backup_verify restore_fetch_parallel restore_staging consensus_seeds command)
 
-# strongroom_test(NAME SOURCE LINK ...): one cmocka program, known to ctest by its name.
+# strongroom_test(NAME SOURCE LINK ...): builds the cmocka program test_NAME and registers it as unit.NAME.
 function(strongroom_test name source)
     add_executable(test_${name} ${source})
     target_link_libraries(test_${name} PRIVATE ${ARGN} PkgConfig::cmocka)
     add_test(NAME unit.${name} COMMAND test_${name})
     set_tests_properties(unit.${name} PROPERTIES LABELS unit TIMEOUT 900)
-    list(FIND longest ${name} place)
-    if(NOT place EQUAL -1)
-        math(EXPR cost "90 - ${place}")
+    list(FIND longest ${name} position)
+    if(NOT position EQUAL -1)
+        math(EXPR cost "90 - ${position}")
         set_tests_properties(unit.${name} PROPERTIES COST ${cost})
     endif()
 endfunction()
 
-# Compiling the tests optimized takes seven times as long, and what they test is optimized all the same.
+# Optimizing the tests makes them compile seven times slower. The code under test is still optimized.
 add_compile_options(-O0)
 
 add_subdirectory(base)

@@ -1,10 +1,10 @@
 strongroom_test(bootstrap_rules test_bootstrap_rules.c sr_cluster)
 strongroom_test(compactor test_compactor.c sr_cluster)
 strongroom_test(zones test_zones.c sr_cluster)
-strongroom_test(token test_join_token.c sr_cluster)
+strongroom_test(join_token test_join_token.c sr_cluster)
 strongroom_test(join test_join.c sr_cluster)
-strongroom_test(preference test_zone_preference.c sr_cluster)
-strongroom_test(replicas test_consistency_compare.c sr_cluster)
+strongroom_test(zone_preference test_zone_preference.c sr_cluster)
+strongroom_test(consistency_compare test_consistency_compare.c sr_cluster)
 strongroom_test(controller test_controller.c sr_cluster)
 # consensus is a double in the test; the rest of the library, which needs the real one, stays out
 strongroom_test(proposer "test_proposer.c;${CMAKE_SOURCE_DIR}/node/consensus/proposer.c" sr_applier)

@@ -1,4 +1,4 @@
-# The configuration file: every field, every refusal.
+# The configuration file: every field and every validation error.
 strongroom_test(config test_config.c sr_config)
 target_compile_definitions(test_config PRIVATE
     DOCUMENTED_FILE="${CMAKE_SOURCE_DIR}/deploy/strongroom.yaml")

@@ -9,12 +9,12 @@ strongroom_test(consensus_catch_up test_catch_up.c consensus_sim)
 strongroom_test(consensus_rollback test_rollback.c consensus_sim)
 strongroom_test(consensus_decode test_decode.c consensus_sim)
 strongroom_test(consensus_members test_members.c consensus_sim)
-strongroom_test(consensus_parts test_components.c consensus_sim)
+strongroom_test(consensus_components test_components.c consensus_sim)
 strongroom_test(consensus test_consensus.c sr_consensus sr_archive test_pki)
 # The applier runs over doubles of the store's functions: its threads are what is tested.
-add_executable(test_state_applier test_applier.c ${CMAKE_SOURCE_DIR}/node/consensus/applier.c
+add_executable(test_consensus_applier test_applier.c ${CMAKE_SOURCE_DIR}/node/consensus/applier.c
     ${CMAKE_SOURCE_DIR}/node/consensus/result.c)
-target_link_libraries(test_state_applier PRIVATE sr_base sr_proto PkgConfig::cmocka)
-add_test(NAME unit.state_applier COMMAND test_state_applier)
-set_tests_properties(unit.state_applier PROPERTIES LABELS "unit;threads" TIMEOUT 300)
-strongroom_test(gather test_group_commit.c sr_consensus_core)
+target_link_libraries(test_consensus_applier PRIVATE sr_base sr_proto PkgConfig::cmocka)
+add_test(NAME unit.consensus_applier COMMAND test_consensus_applier)
+set_tests_properties(unit.consensus_applier PROPERTIES LABELS "unit;threads" TIMEOUT 300)
+strongroom_test(consensus_group_commit test_group_commit.c sr_consensus_core)

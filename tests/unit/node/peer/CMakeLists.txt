@@ -5,5 +5,5 @@ strongroom_test(peers test_peers.c test_peer_cluster)
 strongroom_test(peers_members test_peers_members.c test_peer_cluster)
 strongroom_test(bulk test_bulk.c test_peer_cluster)
 target_link_options(test_bulk PRIVATE -Wl,--wrap=getaddrinfo) # a name with two addresses
-strongroom_test(peers_refused test_peers_rejected.c test_peer_cluster)
-strongroom_test(peers_handover test_migration.c test_peer_cluster)
+strongroom_test(peers_rejected test_peers_rejected.c test_peer_cluster)
+strongroom_test(peers_migration test_migration.c test_peer_cluster)

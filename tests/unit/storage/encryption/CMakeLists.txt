@@ -1,6 +1,6 @@
-strongroom_test(seal test_aead.c sr_encryption)
+strongroom_test(aead test_aead.c sr_encryption)
 strongroom_test(keyring test_keyring.c sr_encryption)
-strongroom_test(keycodec test_name_cipher.c sr_encryption)
+strongroom_test(name_cipher test_name_cipher.c sr_encryption)
 strongroom_test(archive_key test_archive_key.c sr_encryption)
 strongroom_test(evp test_evp.c sr_encryption)
 strongroom_test(subject_table ../erasure/test_subject_table.c sr_erasure)

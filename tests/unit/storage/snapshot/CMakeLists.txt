@@ -1,1 +1,1 @@
-strongroom_test(image test_snapshot.c sr_archive)
+strongroom_test(snapshot test_snapshot.c sr_archive)
