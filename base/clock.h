@@ -40,4 +40,38 @@ struct sr_clock {
 /* The system clock. */
 extern const struct sr_clock sr_clock_real;
 
+/* ---- The checked clock ----
+ *
+ * The wall clock, checked against elapsed monotonic time (decision 0078). Code that deletes or
+ * replaces something because of its age must use this, never the wall clock alone.
+ *
+ * The process has a reference time that follows the wall clock, but never goes back and advances at
+ * most twice as fast as the monotonic clock. The wall clock is trusted while it is within
+ * SR_CLOCK_TOLERANCE_MS of the reference. So a clock that is wrong for some time brings a deletion
+ * forward by at most that time plus the tolerance.
+ *
+ * Times are milliseconds since 1970 UTC. Any thread may call these functions; none blocks.
+ */
+
+#define SR_CLOCK_TOLERANCE_MS UINT64_C(3600000)
+
+/* The range of the current time. Both ends equal the wall clock while it is trusted; otherwise one
+ * of them does. */
+struct sr_time_range {
+    uint64_t earliest_ms; /* decides whether something is old enough */
+    uint64_t latest_ms;   /* decides whether a date is in the future */
+};
+
+/* Check @wall_ms, a current reading of the wall clock. Without a reference it is trusted. */
+struct sr_time_range sr_checked_clock(uint64_t wall_ms);
+
+/* Set the reference of this process; 0: none. A node does so in node/datadir/clock_guard.h. */
+void sr_checked_clock_set(uint64_t reference_ms);
+
+/* The reference that follows @reference_ms when @elapsed_ms of monotonic time have passed and the
+ * wall clock reads @wall_ms. If that is within the tolerance of @confirmed_ms, a time that an
+ * operator has confirmed (0: none), the result is @wall_ms. A pure function. */
+uint64_t sr_checked_clock_advance(uint64_t reference_ms, uint64_t elapsed_ms, uint64_t wall_ms,
+                                  uint64_t confirmed_ms);
+
 #endif

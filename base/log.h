@@ -9,6 +9,7 @@
 #ifndef SR_BASE_LOG_H
 #define SR_BASE_LOG_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -40,5 +41,15 @@ void sr_log_emergency(const char *text, size_t size);
 
 /* Returns the number of dropped lines. Thread-safe. */
 uint64_t sr_log_dropped(void);
+
+/* Limits log lines that external input can trigger to one per second. The zero value is valid. */
+struct sr_log_rate {
+    atomic_uint_fast64_t not_before_ns;
+    atomic_uint suppressed;
+};
+
+/* Returns whether a line may be logged now. If so, sets @ret_suppressed to the number suppressed
+ * since the last one. Thread-safe. */
+bool sr_log_rate_allows(struct sr_log_rate *rate, unsigned *ret_suppressed);
 
 #endif

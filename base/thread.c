@@ -5,7 +5,11 @@
  */
 #include "base/thread.h"
 
+#include <linux/ioprio.h>
 #include <signal.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "base/check.h"
 
@@ -26,4 +30,13 @@ void sr_thread_start_detached(const char *name, void *(*run)(void *))
     sr_check(sr_thread_start(&thread, run, NULL) == 0);
     pthread_setname_np(thread, name);
     sr_check(pthread_detach(thread) == 0);
+}
+
+#define NICE 10
+
+void sr_background_thread(void)
+{
+    /* 0 is the calling thread. On Linux each thread has its own values. */
+    (void)setpriority(PRIO_PROCESS, 0, NICE);
+    (void)syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, IOPRIO_PRIO_VALUE(IOPRIO_CLASS_IDLE, 0));
 }

@@ -13,4 +13,9 @@ int sr_thread_start(pthread_t *ret, void *(*run)(void *), void *arg);
  * @run receives NULL. Aborts on failure. */
 void sr_thread_start_detached(const char *name, void *(*run)(void *));
 
+/* Permanently lowers the calling thread's priority to nice 10 and the idle I/O class, if the I/O
+ * scheduler has classes (neither mq-deadline nor bfq starves it). Errors are ignored. Never call
+ * this in a thread that holds locks that other threads wait for. */
+void sr_background_thread(void);
+
 #endif

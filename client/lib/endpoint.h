@@ -106,7 +106,5 @@ void connection_cancel(struct call *call);
 /* Let the server send @size more bytes for the sent @call. */
 void connection_consume(struct call *call, size_t size);
 void connection_ping(struct endpoint *endpoint);
-/* Registers the receive callbacks. For connection_open. */
-void connection_set_callbacks(nghttp2_session_callbacks *callbacks);
 
 #endif

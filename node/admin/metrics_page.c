@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/admin/exposition.h"

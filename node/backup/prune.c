@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/checked_clock.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 #include "node/backup/prefix.h"

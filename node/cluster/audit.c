@@ -5,7 +5,6 @@
  */
 #include "node/cluster/audit.h"
 
-#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "storage/audit/block.h"
 #include "storage/encryption/aead.h"

@@ -13,7 +13,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"

@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 
-#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/state/kv/revision_times.h"

@@ -13,7 +13,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/log_rate.h"
 #include "node/cluster/join_match.h"
 #include "proto/command.h"
 #include "proto/limits.h"

@@ -71,7 +71,7 @@ struct sr_config {
         unsigned zone_failure_tolerance;
         unsigned consistency_check_interval_ms;
         unsigned bootstrap_delay_ms;
-        uint64_t clock_confirmed_ms; /* since 1970 (base/checked_clock.h); 0: none */
+        uint64_t clock_confirmed_ms; /* since 1970 (base/clock.h); 0: none */
         unsigned max_feature_level;
         /* A hash of name and the members' names; with joined, the cluster ID. Otherwise only the
          * data directory knows the cluster ID (node/datadir/datadir.h). */

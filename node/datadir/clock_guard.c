@@ -15,7 +15,6 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
-#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/crc32.h"
 #include "base/file.h"

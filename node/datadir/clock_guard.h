@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Maintains the reference time of base/checked_clock.h while a node runs, and logs an error when
+ * Maintains the reference time of base/clock.h while a node runs, and logs an error when
  * the wall clock jumps away from it. The reference is saved in DIR/clock, so a node that restarts
  * with a wrong clock detects that too. A node without that file trusts its wall clock.
  */

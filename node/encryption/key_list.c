@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/checked_clock.h"
+#include "base/clock.h"
 #include "node/encryption/internal.h"
 #include "storage/state/backup/backups.h"
 

@@ -16,10 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/background.h"
 #include "base/file.h"
 #include "base/rate_limit.h"
-#include "base/shred.h"
 #include "base/thread.h"
 #include "base/tree.h"
 #include "node/datadir/install.h"

@@ -26,7 +26,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#include "base/log_rate.h"
+#include "base/log.h"
 #include "node/net/handshakes.h"
 #include "node/net/listener.h"
 #include "node/net/stream.h"

@@ -12,10 +12,10 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "node/peer/bulk.h"
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"

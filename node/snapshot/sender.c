@@ -10,10 +10,10 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/background.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rate_limit.h"
+#include "base/thread.h"
 #include "node/snapshot/sender_slots.h"
 
 #define KEEP_MS         60000

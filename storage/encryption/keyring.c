@@ -17,6 +17,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -25,13 +27,33 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/crc32.h"
 #include "base/file.h"
 #include "base/secret.h"
-#include "base/shred.h"
 #include "storage/encryption/aead.h"
 #include "storage/encryption/hkdf.h"
-#include "storage/encryption/keyring_impl.h"
+
+enum data_key_state { DATA_KEY_ACTIVE = 1, DATA_KEY_DECRYPT_ONLY = 2 };
+
+struct data_key {
+    uint32_t id;
+    uint8_t state;
+    uint64_t created_ms;
+    uint8_t key[SR_KEY_BYTES];
+};
+
+/* Allocated entirely in secret memory. */
+struct sr_keyring {
+    uint64_t cluster_id;
+    uint64_t member_id;
+    _Atomic uint32_t active_id;
+    _Atomic uint32_t file_crc; /* CRC-32 of the file, as it was read or written last; 0: unknown */
+    _Atomic uint32_t changes;  /* odd while the file is being replaced */
+    struct sr_key_metadata master_key;
+    uint32_t count;
+    struct data_key data_keys[SR_DATA_KEYS_MAX];
+};
 
 #define MAGIC          "SRKEYS\r\n"
 #define MAGIC_BYTES    8
@@ -61,6 +83,31 @@ static struct sr_aead *file_aead(const uint8_t *master_key, const uint8_t *salt)
     }
     sr_secret_wipe(key, sizeof(key));
     return aead;
+}
+
+/* Returns the metadata of @key, including its check value. */
+static struct sr_key_metadata metadata_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
+                                          uint64_t since_ms)
+{
+    struct sr_key_metadata metadata = {.id = id, .since_ms = since_ms};
+    uint8_t derived[SR_KEY_BYTES];
+    sr_check(sr_hkdf((struct sr_bytes){key, SR_KEY_BYTES}, (struct sr_bytes){0},
+                     sr_bytes_of("strongroom key check"), derived, NULL) == SR_OK);
+    (void)snprintf(metadata.check, sizeof(metadata.check), "%016" PRIx64, sr_get_u64(derived));
+    return metadata;
+}
+
+/* Adds a data key and makes it active. @keyring must have space and must not be shared. */
+static void generate_key(struct sr_keyring *keyring)
+{
+    sr_check(keyring->count < SR_DATA_KEYS_MAX);
+    for (uint32_t i = 0; i < keyring->count; i++) {
+        keyring->data_keys[i].state = DATA_KEY_DECRYPT_ONLY;
+    }
+    struct data_key *data_key = &keyring->data_keys[keyring->count++];
+    *data_key = (struct data_key){
+        .id = ++keyring->active_id, .state = DATA_KEY_ACTIVE, .created_ms = sr_clock_wall_ms()};
+    sr_random_bytes(data_key->key, SR_KEY_BYTES);
 }
 
 /* ---- The list, as bytes ---- */
@@ -139,8 +186,9 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key
     return status;
 }
 
-int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *master_key,
-                     struct sr_err *err)
+/* Replace the file @path, and set file_crc to that of the new content. SR_IO, SR_NO_SPACE. */
+static int write_file(struct sr_keyring *keyring, const char *path, const uint8_t *master_key,
+                      struct sr_err *err)
 {
     struct sr_buf file = {0};
     int old_fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -171,8 +219,8 @@ int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], 
     struct sr_keyring *keyring = sr_secret_alloc(sizeof(*keyring));
     keyring->cluster_id = cluster_id;
     keyring->member_id = member_id;
-    sr_keyring_generate_key(keyring);
-    int status = sr_keyring_write(keyring, path, master_key, err);
+    generate_key(keyring);
+    int status = write_file(keyring, path, master_key, err);
     sr_keyring_close(keyring);
     return status;
 }
@@ -195,7 +243,8 @@ static int read_file(const char *path, uint8_t *file, size_t *ret_size, struct s
     return SR_OK;
 }
 
-int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err)
+/* Get the CRC-32 of the file @path. SR_NOT_FOUND, SR_IO, SR_NO_SPACE. */
+static int read_file_crc(const char *path, uint32_t *ret, struct sr_err *err)
 {
     uint8_t file[FILE_BYTES];
     size_t size = 0;
@@ -285,7 +334,7 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
     keyring->member_id = member_id;
     keyring->file_crc = sr_crc32(file, size);
     uint64_t since_s = sr_get_u32(file + SINCE_AT);
-    keyring->master_key = sr_key_metadata_of(
+    keyring->master_key = metadata_of(
         master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
     *ret = keyring;
     keyring = NULL;
@@ -310,4 +359,126 @@ int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys
 void sr_keyring_close(struct sr_keyring *keyring)
 {
     sr_secret_free(keyring, sizeof(*keyring));
+}
+
+/* ---- Using and changing keys ---- */
+
+/* Shared by all keyrings, which change only a few times a year. Never held during disk I/O. */
+static pthread_rwlock_t lock = PTHREAD_RWLOCK_INITIALIZER;
+
+uint32_t sr_keyring_active_id(const struct sr_keyring *keyring)
+{
+    return atomic_load(&keyring->active_id);
+}
+
+int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t data_key_id, const char *label,
+                      const uint8_t *salt, size_t salt_size, uint8_t ret_key[SR_KEY_BYTES],
+                      struct sr_err *err)
+{
+    int status = SR_NOT_FOUND;
+    pthread_rwlock_rdlock(&lock);
+    for (uint32_t i = 0; i < keyring->count; i++) {
+        if (keyring->data_keys[i].id == data_key_id) {
+            status = sr_hkdf((struct sr_bytes){keyring->data_keys[i].key, SR_KEY_BYTES},
+                             (struct sr_bytes){salt, salt_size}, sr_bytes_of(label), ret_key, err);
+        }
+    }
+    pthread_rwlock_unlock(&lock);
+    return status == SR_NOT_FOUND
+               ? sr_err_set(err, status, "the keyring has no data key %u", data_key_id)
+               : status;
+}
+
+void sr_keyring_metadata(const struct sr_keyring *keyring, struct sr_keyring_metadata *ret)
+{
+    pthread_rwlock_rdlock(&lock);
+    ret->master_key = keyring->master_key;
+    ret->count = keyring->count;
+    for (size_t i = 0; i < ret->count; i++) {
+        const struct data_key *data_key = &keyring->data_keys[i];
+        ret->data_keys[i] = metadata_of(data_key->key, data_key->id, data_key->created_ms);
+    }
+    pthread_rwlock_unlock(&lock);
+}
+
+int sr_keyring_find_master_key(const struct sr_keyring *keyring,
+                               const struct sr_master_keys *master_keys, size_t *ret_position,
+                               struct sr_err *err)
+{
+    for (size_t i = 0; i < master_keys->count; i++) {
+        struct sr_key_metadata offered = metadata_of(master_keys->keys[i], 0, 0);
+        if (strcmp(offered.check, keyring->master_key.check) == 0) {
+            *ret_position = i;
+            return SR_OK;
+        }
+    }
+    return sr_err_set(err, SR_KEY,
+                      "the master key source no longer provides key %s, so this node could not "
+                      "restart: restore that key, or run strongroom key rewrap",
+                      keyring->master_key.check);
+}
+
+/* Replaces the keys of @to with those of @from, omitting the @skipped oldest data keys. */
+static void copy_keys(struct sr_keyring *to, const struct sr_keyring *from, uint32_t skipped)
+{
+    to->master_key = from->master_key;
+    to->count = from->count - skipped;
+    sr_secret_wipe(to->data_keys, sizeof(to->data_keys));
+    memcpy(to->data_keys, from->data_keys + skipped, to->count * sizeof(to->data_keys[0]));
+    atomic_store(&to->active_id, sr_keyring_active_id(from));
+}
+
+int sr_keyring_change(struct sr_keyring *keyring, const char *path,
+                      const struct sr_master_keys *master_keys, enum sr_keyring_change change,
+                      struct sr_err *err)
+{
+    size_t position = 0;
+    if (change != SR_KEYRING_REWRAP &&
+        sr_keyring_find_master_key(keyring, master_keys, &position, err) != SR_OK) {
+        return SR_KEY;
+    }
+    if (change == SR_KEYRING_ROTATE && keyring->count == SR_DATA_KEYS_MAX) {
+        return sr_err_set(err, SR_LIMIT,
+                          "the keyring is full: wait until its retired data keys are destroyed");
+    }
+    struct sr_keyring *next = sr_secret_alloc(sizeof(*next));
+    next->cluster_id = keyring->cluster_id;
+    next->member_id = keyring->member_id;
+    copy_keys(next, keyring, change == SR_KEYRING_DESTROY ? keyring->count - 1 : 0);
+    if (change == SR_KEYRING_ROTATE) {
+        generate_key(next);
+    } else if (change == SR_KEYRING_REWRAP) {
+        next->master_key = metadata_of(master_keys->keys[0], 0, sr_clock_wall_ms());
+    }
+    keyring->changes++;
+    int status = write_file(next, path, master_keys->keys[position], err);
+    uint32_t crc = 0;
+    /* After a failure the file has either content. If that cannot be determined, it is not checked.
+     */
+    if (status == SR_OK || read_file_crc(path, &crc, NULL) != SR_OK || crc == next->file_crc) {
+        keyring->file_crc = status == SR_OK ? next->file_crc : crc;
+    }
+    keyring->changes++;
+    if (status == SR_OK) {
+        pthread_rwlock_wrlock(&lock);
+        copy_keys(keyring, next, 0);
+        pthread_rwlock_unlock(&lock);
+    }
+    sr_keyring_close(next);
+    return status;
+}
+
+int sr_keyring_verify_file(const struct sr_keyring *keyring, const char *path, struct sr_err *err)
+{
+    uint32_t changes = keyring->changes;
+    uint32_t expected = keyring->file_crc;
+    uint32_t crc = 0;
+    int status = read_file_crc(path, &crc, err);
+    if (status == SR_NOT_FOUND) {
+        return sr_err_set(err, SR_CORRUPT, "%s was removed", path);
+    }
+    bool is_comparable = expected != 0 && changes % 2 == 0 && changes == keyring->changes;
+    return status == SR_OK && is_comparable && crc != expected
+               ? sr_err_set(err, SR_CORRUPT, "%s was modified", path)
+               : status;
 }

@@ -1,3 +1,3 @@
 strongroom_library(sr_erasure
-    SOURCES subject_cipher.c subject_index.c subject_table.c
+    SOURCES subject_cipher.c subject_table.c
     LINK sr_encryption)

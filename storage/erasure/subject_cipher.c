@@ -23,22 +23,6 @@ static void digest_of(struct sr_digest *digest, struct sr_bytes data, uint8_t re
              sr_digest_end(digest, ret));
 }
 
-void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpose,
-                       struct sr_bytes info, uint8_t ret_key[SR_KEY_BYTES])
-{
-    enum { INFO_AT = 4 + SR_KEY_BYTES + 1 };
-    uint8_t input[INFO_AT + SR_KEY_BYTES];
-    sr_check(info.size <= SR_KEY_BYTES);
-    sr_put_u32(input, 1);
-    memcpy(input + 4, key, SR_KEY_BYTES);
-    input[INFO_AT - 1] = (uint8_t)purpose;
-    memcpy(input + INFO_AT, info.data, info.size);
-    struct sr_digest *digest = sr_digest_new();
-    digest_of(digest, (struct sr_bytes){input, INFO_AT + info.size}, ret_key);
-    sr_digest_free(digest);
-    sr_secret_wipe(input, sizeof(input));
-}
-
 struct sr_subject_cipher *sr_subject_cipher_new(struct sr_subjects *table)
 {
     struct sr_subject_cipher *cipher = sr_zalloc(sizeof(*cipher));
@@ -69,12 +53,6 @@ void sr_subject_cipher_free(struct sr_subject_cipher *cipher)
 void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch)
 {
     cipher->as_of = epoch;
-}
-
-void sr_subject_cipher_wipe_key(struct sr_subject_cipher *cipher)
-{
-    static const uint8_t none[SR_KEY_BYTES];
-    sr_gcm_set_key(cipher->gcm, none);
 }
 
 struct sr_subject sr_subject_named(struct sr_subject_cipher *cipher, struct sr_bytes prefix)

@@ -44,17 +44,4 @@ bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, 
 int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name,
                        struct sr_bytes ciphertext, uint8_t *out, struct sr_err *err);
 
-enum sr_derivation {
-    SR_DERIVE_EPOCH = 'E',
-    SR_DERIVE_SUBJECT = 'S',
-    SR_DERIVE_RESULT = 'A',
-    SR_DERIVE_SALT = 'V'
-};
-
-/* The one-step key derivation of NIST SP 800-56C: SHA-256(1 u32, @key, @purpose u8, @info). HKDF
- * would cost as much as the rest of a put. @info has one size for each purpose, at most
- * SR_KEY_BYTES. @ret_key may be @key. Any thread. */
-void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpose,
-                       struct sr_bytes info, uint8_t ret_key[SR_KEY_BYTES]);
-
 #endif

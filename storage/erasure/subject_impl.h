@@ -66,20 +66,9 @@ static inline struct sr_subject_row *sr_subjects_row(const struct sr_subjects *t
     return &table->blocks[number / BLOCK_ROWS][number % BLOCK_ROWS];
 }
 
-/* subject_index.c */
-struct sr_subject_index sr_subject_index_new(unsigned bits);
-void sr_subject_index_free(struct sr_subject_index index); /* zeros are fine */
-size_t sr_subject_index_bytes(struct sr_subject_index index);
-/* With the lock, or on the writer thread: 1 + the number of the newest row of @id; 0: none. */
-uint32_t sr_subject_index_find(const struct sr_subjects *table, const uint8_t *id);
 /* With the lock: prefetches the slot of @id and the row of @earlier_id. */
 void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
                                const uint8_t *earlier_id);
-/* Called by the writer thread, without the lock, before each new row. */
-void sr_subject_index_reserve(struct sr_subjects *table);
-/* Make the row @number the newest of its subject. For table->index, with the lock for writing. */
-void sr_subject_index_set(const struct sr_subjects *table, struct sr_subject_index index,
-                          uint32_t number);
 
 /* With the lock: as sr_subjects_find. */
 enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,
@@ -90,7 +79,5 @@ bool sr_subjects_find_erased(const struct sr_subjects *table, const struct sr_su
                              uint32_t as_of, uint8_t *ret_key);
 /* With the lock: returns the epoch of the key that encrypts new values of the subject @id. */
 uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id);
-/* With the lock for writing: overwrite the key that @cipher has used last. */
-void sr_subject_cipher_wipe_key(struct sr_subject_cipher *cipher);
 
 #endif

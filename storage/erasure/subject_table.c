@@ -1,17 +1,156 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Stores subject keys in rows. Rows are in blocks that never move, so no stray copy of a key is
- * left in memory. subject_index.c looks them up.
+ * left in memory.
  */
 #include "storage/erasure/subject_table.h"
 
 #include <string.h>
+#include <sys/mman.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_impl.h"
+
+/* ---- The index ----
+ *
+ * A linear-probing hash table from subject IDs to their newest rows. Once it is half full, a larger
+ * one is built incrementally, because rehashing millions of rows at once would block all writes for
+ * a second. */
+
+/* The bits of a slot that hold the row. The rest are a tag that avoids most row lookups. */
+#define ROW_MASK (2 * SR_SUBJECTS_MAX - 1)
+/* Rows rehashed per insertion. The larger index takes over when the old one is 4/7 full. */
+#define REHASH_STEP_ROWS 8
+
+_Static_assert((ROW_MASK & (ROW_MASK + 1)) == 0, "a mask");
+
+static size_t index_bytes(struct sr_subject_index index)
+{
+    return sizeof(*index.slots) << index.bits;
+}
+
+static struct sr_subject_index index_new(unsigned bits)
+{
+    struct sr_subject_index index = {.bits = bits};
+    index.slots = sr_huge_map(index_bytes(index));
+    return index;
+}
+
+static void index_free(struct sr_subject_index index)
+{
+    if (index.slots != NULL) {
+        munmap(index.slots, index_bytes(index));
+    }
+}
+
+static uint32_t tag_of(const uint8_t *id)
+{
+    return sr_get_u32(id + 8) & ~ROW_MASK;
+}
+
+static size_t home_of(const struct sr_subjects *table, struct sr_subject_index index,
+                      const uint8_t *id)
+{
+    return sr_get_u64(id) * table->multiplier >> (64 - index.bits);
+}
+
+/* The first slot from @at on that is free, or has the tag of @id. */
+static size_t probe(struct sr_subject_index index, size_t at, const uint8_t *id)
+{
+    size_t mask = ((size_t)1 << index.bits) - 1;
+    while (index.slots[at & mask] != 0 && (index.slots[at & mask] & ~ROW_MASK) != tag_of(id)) {
+        at++;
+    }
+    return at & mask;
+}
+
+static const struct sr_subject_row *row_in(const struct sr_subjects *table, uint32_t slot)
+{
+    return sr_subjects_row(table, (slot & ROW_MASK) - 1);
+}
+
+/* The slot of @id, or the free one where it belongs. */
+static uint32_t *slot_of(const struct sr_subjects *table, struct sr_subject_index index,
+                         const uint8_t *id)
+{
+    size_t at = probe(index, home_of(table, index, id), id);
+    while (index.slots[at] != 0 &&
+           memcmp(row_in(table, index.slots[at])->subject.id, id, SR_SUBJECT_ID_BYTES) != 0) {
+        at = probe(index, at + 1, id);
+    }
+    return &index.slots[at];
+}
+
+/* With the lock, or on the writer thread: 1 + the number of the newest row of @id; 0: none. */
+static uint32_t index_find(const struct sr_subjects *table, const uint8_t *id)
+{
+    return *slot_of(table, table->index, id) & ROW_MASK;
+}
+
+/* Make the row @number the newest of its subject. For table->index, with the lock for writing. */
+static void index_set(const struct sr_subjects *table, struct sr_subject_index index,
+                      uint32_t number)
+{
+    const uint8_t *id = sr_subjects_row(table, number)->subject.id;
+    *slot_of(table, index, id) = tag_of(id) | (number + 1);
+}
+
+void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
+                               const uint8_t *earlier_id)
+{
+    struct sr_subject_index index = table->index;
+    __builtin_prefetch(&index.slots[home_of(table, index, id)]);
+    uint32_t slot = index.slots[probe(index, home_of(table, index, earlier_id), earlier_id)];
+    if (slot != 0) {
+        __builtin_prefetch(row_in(table, slot));
+        __builtin_prefetch(&row_in(table, slot)->has_predecessor);
+    }
+}
+
+/* The larger index gets the rows in their order, so a subject's newest one wins. */
+static void index_reserve(struct sr_subjects *table)
+{
+    if (table->point.rows >> (table->index.bits - 1) == 0) {
+        return;
+    }
+    if (table->larger.slots == NULL) {
+        table->larger = index_new(table->index.bits + 1);
+        table->larger_rows = 0;
+    }
+    for (int i = 0; i < REHASH_STEP_ROWS && table->larger_rows < table->point.rows; i++) {
+        index_set(table, table->larger, table->larger_rows++);
+    }
+    if (table->larger_rows == table->point.rows) {
+        struct sr_subject_index old = table->index;
+        pthread_rwlock_wrlock(&table->lock);
+        table->index = table->larger;
+        pthread_rwlock_unlock(&table->lock);
+        table->larger = (struct sr_subject_index){0};
+        index_free(old);
+    }
+}
+
+/* ---- The table ---- */
+
+void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpose,
+                       struct sr_bytes info, uint8_t ret_key[SR_KEY_BYTES])
+{
+    enum { INFO_AT = 4 + SR_KEY_BYTES + 1 };
+    uint8_t input[INFO_AT + SR_KEY_BYTES];
+    sr_check(info.size <= SR_KEY_BYTES);
+    sr_put_u32(input, 1);
+    memcpy(input + 4, key, SR_KEY_BYTES);
+    input[INFO_AT - 1] = (uint8_t)purpose;
+    memcpy(input + INFO_AT, info.data, info.size);
+    struct sr_digest *digest = sr_digest_new();
+    sr_check(sr_digest_begin(digest) && sr_digest_add(digest, input, INFO_AT + info.size) &&
+             sr_digest_end(digest, ret_key));
+    sr_digest_free(digest);
+    sr_secret_wipe(input, sizeof(input));
+}
 
 struct sr_subjects *sr_subjects_new(void)
 {
@@ -24,7 +163,7 @@ struct sr_subjects *sr_subjects_new(void)
     sr_list_init(&table->ciphers);
     sr_random_bytes(&table->multiplier, sizeof(table->multiplier));
     table->multiplier |= 1;
-    table->index = sr_subject_index_new(4);
+    table->index = index_new(4);
     return table;
 }
 
@@ -39,8 +178,8 @@ void sr_subjects_free(struct sr_subjects *table)
     }
     sr_secret_free(table->epoch_keys, table->epoch_capacity * SR_KEY_BYTES);
     sr_buf_close(&table->pending_destroy);
-    sr_subject_index_free(table->index);
-    sr_subject_index_free(table->larger);
+    index_free(table->index);
+    index_free(table->larger);
     pthread_rwlock_destroy(&table->lock);
     sr_free(table);
 }
@@ -49,7 +188,7 @@ void sr_subjects_free(struct sr_subjects *table)
 
 static struct sr_subject_row *row_of(const struct sr_subjects *table, const uint8_t *id)
 {
-    uint32_t position = sr_subject_index_find(table, id);
+    uint32_t position = index_find(table, id);
     return position == 0 ? NULL : sr_subjects_row(table, position - 1);
 }
 
@@ -124,14 +263,14 @@ static bool append(struct sr_subjects *table, struct sr_subject_row *row)
 {
     uint32_t number = table->point.rows;
     if (number < SR_SUBJECTS_MAX) {
-        sr_subject_index_reserve(table);
+        index_reserve(table);
         if (number % BLOCK_ROWS == 0) {
             table->blocks[number / BLOCK_ROWS] = sr_secret_alloc(SR_HUGE_BYTES);
         }
         row->has_predecessor = row_of(table, row->subject.id) != NULL;
         *sr_subjects_row(table, number) = *row;
         pthread_rwlock_wrlock(&table->lock);
-        sr_subject_index_set(table, table->index, table->point.rows++);
+        index_set(table, table->index, table->point.rows++);
         table->live_count += row->erased == 0;
         pthread_rwlock_unlock(&table->lock);
     }
@@ -202,7 +341,7 @@ bool sr_subjects_erase(struct sr_subjects *table, const uint8_t id[SR_SUBJECT_ID
     if (row != NULL && row->erased == 0) {
         row->erased = table->point.epoch;
         table->live_count--;
-        sr_buf_append_u32(&table->pending_destroy, sr_subject_index_find(table, id) - 1);
+        sr_buf_append_u32(&table->pending_destroy, index_find(table, id) - 1);
     }
     pthread_rwlock_unlock(&table->lock);
     return had_key;
@@ -226,7 +365,8 @@ void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch)
         sr_buf_consume(&table->pending_destroy, 4);
     }
     for (struct sr_list *at = table->ciphers.next; at != &table->ciphers; at = at->next) {
-        sr_subject_cipher_wipe_key((struct sr_subject_cipher *)at);
+        static const uint8_t none[SR_KEY_BYTES]; /* overwrites the key that it used last */
+        sr_gcm_set_key(((struct sr_subject_cipher *)at)->gcm, none);
     }
     pthread_rwlock_unlock(&table->lock);
 }
@@ -326,6 +466,6 @@ void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint
     pthread_rwlock_rdlock(&table->lock);
     *ret_subjects = table->live_count;
     *ret_bytes = (table->point.rows + BLOCK_ROWS - 1) / BLOCK_ROWS * SR_HUGE_BYTES +
-                 sr_subject_index_bytes(table->index);
+                 index_bytes(table->index);
     pthread_rwlock_unlock(&table->lock);
 }

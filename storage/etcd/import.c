@@ -18,16 +18,108 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/secret.h"
 #include "proto/kv.pb-c.h"
 #include "proto/leasepb.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "proto/subject.h"
+#include "proto/subjects.pb-c.h"
+#include "storage/encryption/aead.h"
+#include "storage/erasure/subject_cipher.h"
 #include "storage/etcd/bolt_reader.h"
-#include "storage/etcd/import_subjects.h"
 #include "storage/etcd/layout.h"
 #include "storage/etcd/users.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"
+
+/* ---- Subjects ----
+ *
+ * Imported values are encrypted with their subjects' keys, so that an erasure also covers the
+ * imported history (decision 0062). This produces what a restore reads from a target: the erasure
+ * state and an epoch key. Staging then decrypts each value once, and stores each subject's key
+ * (storage/backup/restore/staging_subjects.c). */
+
+/* All zeros at first. */
+struct etcd_subjects {
+    const struct sr_import *import;
+    struct sr_subjects *table;
+    struct sr_subject_cipher *cipher;
+    struct sr_buf keys;  /* for sr_staged_options.subject_keys; empty without patterns */
+    struct sr_buf value; /* the last one that was encrypted */
+};
+
+static void pack_erasure_state(const struct sr_import *import, struct sr_buf *out)
+{
+    Strongroom__ErasureState state = STRONGROOM__ERASURE_STATE__INIT;
+    Strongroom__SubjectPattern patterns[SR_SUBJECT_PATTERNS_MAX];
+    Strongroom__SubjectPattern *list[SR_SUBJECT_PATTERNS_MAX];
+    sr_check(import->pattern_count <= SR_SUBJECT_PATTERNS_MAX);
+    state.epoch = 1;
+    state.key_epoch = 1;
+    state.cluster_id = import->staged.writer.cluster_id;
+    sr_random_bytes(&state.lineage, sizeof(state.lineage));
+    for (size_t i = 0; i < import->pattern_count; i++) {
+        strongroom__subject_pattern__init(&patterns[i]);
+        patterns[i].text = import->patterns[i];
+        patterns[i].key_epoch = state.key_epoch;
+        list[i] = &patterns[i];
+    }
+    state.patterns = list;
+    state.n_patterns = import->pattern_count;
+    size_t size = strongroom__erasure_state__get_packed_size(&state);
+    sr_buf_append_u32(out, (uint32_t)size);
+    strongroom__erasure_state__pack(&state, sr_buf_extend(out, size));
+}
+
+/* Generate the first epoch key for the patterns of @import, which must outlive @subjects. Close
+ * @subjects after an error, too. */
+static int subjects_open(struct etcd_subjects *subjects, const struct sr_import *import,
+                         struct sr_err *err)
+{
+    uint8_t random[SR_KEY_BYTES];
+    subjects->import = import;
+    if (import->pattern_count == 0) {
+        return SR_OK;
+    }
+    subjects->table = sr_subjects_new();
+    sr_random_bytes(random, sizeof(random));
+    sr_subjects_advance(subjects->table, random);
+    sr_secret_wipe(random, sizeof(random));
+    subjects->cipher = sr_subject_cipher_new(subjects->table);
+    pack_erasure_state(import, &subjects->keys);
+    return sr_subjects_pack(subjects->table, sr_subjects_point(subjects->table), 0, &subjects->keys,
+                            err);
+}
+
+/* Encrypt the value of @version if its key has a subject. It is valid until the next call. */
+static void subjects_encrypt(struct etcd_subjects *subjects, struct sr_snapshot_version *version)
+{
+    size_t subject_size = 0;
+    for (size_t i = 0; subject_size == 0 && i < subjects->import->pattern_count; i++) {
+        subject_size = sr_subject_size(subjects->import->patterns[i], version->key);
+    }
+    if (subject_size == 0) {
+        return;
+    }
+    size_t size = version->value.size + SR_SUBJECT_OVERHEAD_BYTES;
+    sr_buf_clear(&subjects->value);
+    (void)sr_subject_encrypt(subjects->cipher, version->key, subject_size, version->value,
+                             sr_buf_extend(&subjects->value, size));
+    version->value = (struct sr_bytes){subjects->value.data, size};
+    version->version.value_size = (uint32_t)size;
+    version->version.encrypted = true;
+}
+
+static void subjects_close(struct etcd_subjects *subjects)
+{
+    sr_subject_cipher_free(subjects->cipher);
+    sr_subjects_free(subjects->table);
+    sr_buf_wipe(&subjects->keys);
+    sr_buf_close(&subjects->value);
+}
+
+/* ---- The importer ---- */
 
 /* An etcd snapshot is a multiple of 512 bytes, plus its digest. */
 #define SECTOR_BYTES 512
@@ -296,7 +388,7 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
         meta->version = pair->version;
         meta->lease = pair->lease;
         meta->value_size = (uint32_t)pair->value.len;
-        etcd_subjects_encrypt(&importer->subjects, &version);
+        subjects_encrypt(&importer->subjects, &version);
     }
     return add_version(importer, &version, err);
 }
@@ -339,7 +431,7 @@ static int import_file(struct importer *importer, struct sr_staged_result *ret, 
         status = scan_metadata(importer, err);
     }
     if (status == SR_OK) {
-        status = etcd_subjects_open(&importer->subjects, importer->import, err);
+        status = subjects_open(&importer->subjects, importer->import, err);
     }
     if (status != SR_OK) {
         return status;
@@ -361,7 +453,7 @@ int sr_import_run(struct sr_import *import, struct sr_staged_result *ret, struct
     sr_arena_init(&importer.arena, SR_UNPACK_BYTES_MAX);
     int status = import_file(&importer, ret, err);
     sr_staged_close(importer.staged);
-    etcd_subjects_close(&importer.subjects);
+    subjects_close(&importer.subjects);
     sr_bolt_reader_close(importer.reader);
     sr_arena_close(&importer.arena);
     sr_buf_wipe(&importer.chunk);

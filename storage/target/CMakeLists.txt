@@ -1,6 +1,6 @@
 strongroom_library(sr_target
-    SOURCES credentials.c credentials_aws.c credentials_parse.c detached.c detached_worker.c
-        file_path.c file_put.c file_target.c file_walk.c http.c http_headers.c stall_detector.c retry.c
-        s3.c s3_address.c s3_list.c s3_object.c s3_parts.c s3_put.c s3_error.c s3_request.c
+    SOURCES credentials.c credentials_aws.c credentials_parse.c detached.c
+        file_target.c http.c stall_detector.c retry.c
+        s3.c s3_list.c s3_object.c s3_put.c s3_request.c
         s3_xml.c target.c
     LINK sr_base PkgConfig::libcurl PkgConfig::expat PkgConfig::openssl)

@@ -14,13 +14,209 @@
  */
 #include "storage/target/detached.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/alloc.h"
+#include "base/buf.h"
 #include "base/check.h"
-#include "storage/target/detached_internal.h"
+#include "storage/target/target_impl.h"
+
+enum state { IDLE, RUNNING, CHUNK_READY, DONE };
+enum call { PROBE, PUT_BEGIN, PUT_WRITE, PUT_FINISH, PUT_ABORT, GET, HEAD, LIST, REMOVE, CLEAN };
+
+struct job {
+    enum call call;
+    char name[SR_TARGET_NAME_MAX]; /* or prefix */
+    struct sr_target_put_options options;
+    uint64_t offset, size, before_ms;
+    /* Results. */
+    int status;
+    struct sr_err err;
+    struct sr_target_object object;
+    uint64_t count;
+};
+
+/* Shared by both threads. The worker thread frees it, if it was started. */
+struct worker {
+    struct sr_target *inner;
+    pthread_mutex_t mutex; /* protects the fields below */
+    pthread_cond_t changed;
+    enum state state;
+    bool abandoned; /* the caller no longer waits for the job */
+    bool closed;    /* no more jobs will be submitted */
+    struct job job;
+    struct sr_buf data;        /* to be put */
+    struct sr_target_put *put; /* the open put of inner; worker thread only */
+    const void *chunk;         /* to the caller: bytes, or objects */
+    size_t chunk_size;
+    int reply; /* the caller's */
+    struct sr_err reply_err;
+};
+
+/* ---- The worker ---- */
+
+#define OBJECTS_MAX ((size_t)1000) /* that are passed on at a time */
+
+/* Passes @size bytes at @data to the caller and waits for its reply. */
+static int send_chunk(void *arg, const void *data, size_t size, struct sr_err *err)
+{
+    struct worker *worker = arg;
+    pthread_mutex_lock(&worker->mutex);
+    if (!worker->abandoned) {
+        worker->chunk = data;
+        worker->chunk_size = size;
+        worker->state = CHUNK_READY;
+        pthread_cond_broadcast(&worker->changed);
+    }
+    while (worker->state == CHUNK_READY && !worker->abandoned) {
+        pthread_cond_wait(&worker->changed, &worker->mutex);
+    }
+    int status = worker->abandoned ? SR_CLOSED : worker->reply;
+    if (status != SR_OK && err != NULL) {
+        *err = worker->reply_err;
+    }
+    pthread_mutex_unlock(&worker->mutex);
+    return status;
+}
+
+/* Objects are collected, and passed on many at a time. */
+struct listing {
+    struct worker *worker;
+    struct sr_buf objects;
+};
+
+static int flush_objects(struct listing *listing, struct sr_err *err)
+{
+    int status = listing->objects.size == 0 ? SR_OK
+                                            : send_chunk(listing->worker, listing->objects.data,
+                                                         listing->objects.size, err);
+    sr_buf_clear(&listing->objects);
+    return status;
+}
+
+static int collect_object(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct listing *listing = arg;
+    sr_buf_append(&listing->objects, object, sizeof(*object));
+    return listing->objects.size < OBJECTS_MAX * sizeof(*object) ? SR_OK
+                                                                 : flush_objects(listing, err);
+}
+
+static int list(struct worker *worker, struct job *job)
+{
+    struct listing listing = {.worker = worker};
+    int status =
+        worker->inner->kind->list(worker->inner, job->name, collect_object, &listing, &job->err);
+    if (status == SR_OK) {
+        status = flush_objects(&listing, &job->err);
+    }
+    sr_buf_close(&listing.objects);
+    return status;
+}
+
+static int put_begin(struct worker *worker, struct job *job)
+{
+    struct sr_target *inner = worker->inner;
+    int status = inner->kind->put_begin(inner, job->name, &job->options, &worker->put, &job->err);
+    if (status == SR_OK) {
+        worker->put->target = inner;
+        snprintf(worker->put->name, sizeof(worker->put->name), "%s", job->name);
+        worker->put->options = job->options;
+    }
+    return status;
+}
+
+static int put_write(struct worker *worker, struct job *job)
+{
+    int status = worker->inner->kind->put_write(worker->put, worker->data.data, worker->data.size,
+                                                &job->err);
+    worker->put->size += status == SR_OK ? worker->data.size : 0;
+    return status;
+}
+
+static void put_abort(struct worker *worker)
+{
+    if (worker->put != NULL) {
+        worker->inner->kind->put_abort(worker->put);
+        worker->put = NULL;
+    }
+}
+
+static int put_finish(struct worker *worker, struct job *job)
+{
+    struct sr_target_put *put = worker->put;
+    worker->put = NULL; /* it is freed in any case */
+    return worker->inner->kind->put_finish(put, &job->object, &job->err);
+}
+
+static int perform(struct worker *worker, struct job *job)
+{
+    struct sr_target *inner = worker->inner;
+    const struct sr_target_kind *kind = inner->kind;
+    switch (job->call) {
+    case PROBE:
+        return kind->probe(inner, &job->err);
+    case PUT_BEGIN:
+        return put_begin(worker, job);
+    case PUT_WRITE:
+        return put_write(worker, job);
+    case PUT_FINISH:
+        return put_finish(worker, job);
+    case PUT_ABORT:
+        put_abort(worker);
+        return SR_OK;
+    case GET:
+        return kind->get(inner, job->name, job->offset, job->size, send_chunk, worker, &job->err);
+    case HEAD:
+        return kind->head(inner, job->name, &job->object, &job->err);
+    case LIST:
+        return list(worker, job);
+    case REMOVE:
+        return kind->remove(inner, job->name, &job->err);
+    case CLEAN:
+        return kind->clean(inner, job->name, job->before_ms, &job->count, &job->err);
+    }
+    return SR_INVALID;
+}
+
+static void free_worker(struct worker *worker)
+{
+    put_abort(worker);
+    worker->inner->kind->close(worker->inner);
+    sr_buf_close(&worker->data);
+    pthread_cond_destroy(&worker->changed);
+    pthread_mutex_destroy(&worker->mutex);
+    sr_free(worker);
+}
+
+static void *run_worker(void *arg)
+{
+    struct worker *worker = arg;
+    pthread_mutex_lock(&worker->mutex);
+    while (worker->state == RUNNING || !worker->closed) {
+        if (worker->state != RUNNING) {
+            pthread_cond_wait(&worker->changed, &worker->mutex);
+            continue;
+        }
+        pthread_mutex_unlock(&worker->mutex);
+        worker->job.status = perform(worker, &worker->job);
+        pthread_mutex_lock(&worker->mutex);
+        if (worker->abandoned) { /* the caller will never finish an open put */
+            pthread_mutex_unlock(&worker->mutex);
+            put_abort(worker);
+            pthread_mutex_lock(&worker->mutex);
+        }
+        worker->state = worker->abandoned ? IDLE : DONE;
+        worker->abandoned = false;
+        pthread_cond_broadcast(&worker->changed);
+    }
+    pthread_mutex_unlock(&worker->mutex);
+    free_worker(worker);
+    return NULL;
+}
 
 /* The time that a canceled call still gets to finish or clean up. */
 #define CANCEL_GRACE_MS 2000
@@ -28,7 +224,7 @@
 
 struct detached {
     struct sr_target base;
-    struct sr_detached_worker *worker;
+    struct worker *worker;
     pthread_t thread;
     bool has_thread;
     unsigned timeout_ms;
@@ -63,7 +259,7 @@ struct timer {
 
 static void wait_for_progress(struct detached *detached, struct timer *timer)
 {
-    struct sr_detached_worker *worker = detached->worker;
+    struct worker *worker = detached->worker;
     struct timespec at = deadline_after(POLL_MS);
     unsigned long long moved = atomic_load(&worker->inner->moved_bytes);
     bool slept = pthread_cond_timedwait(&worker->changed, &worker->mutex, &at) != 0;
@@ -78,7 +274,7 @@ static void wait_for_progress(struct detached *detached, struct timer *timer)
 }
 
 /* Lock held on entry and return, but not while @on_chunk runs. The thread waits meanwhile. */
-static void deliver_chunk(struct sr_detached_worker *worker, chunk_cb on_chunk, void *arg)
+static void deliver_chunk(struct worker *worker, chunk_cb on_chunk, void *arg)
 {
     struct sr_err err = {0};
     const void *data = worker->chunk;
@@ -104,7 +300,7 @@ static int abandon_job(struct detached *detached, const struct timer *timer, str
 /* Lock held. */
 static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct sr_err *err)
 {
-    struct sr_detached_worker *worker = detached->worker;
+    struct worker *worker = detached->worker;
     struct timer timer = {.left_ms = detached->timeout_ms};
     while (worker->state != DONE) {
         if (worker->state == CHUNK_READY) {
@@ -129,12 +325,11 @@ static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_
                          struct sr_err *err)
 {
     struct detached *detached = detached_of(target);
-    struct sr_detached_worker *worker = detached->worker;
+    struct worker *worker = detached->worker;
     int status = SR_OK;
     pthread_mutex_lock(&worker->mutex);
     if (!detached->has_thread) {
-        detached->has_thread =
-            pthread_create(&detached->thread, NULL, sr_detached_run, worker) == 0;
+        detached->has_thread = pthread_create(&detached->thread, NULL, run_worker, worker) == 0;
         status = detached->has_thread
                      ? SR_OK
                      : sr_err_set(err, SR_LIMIT, "failed to start the worker thread");
@@ -185,7 +380,7 @@ static int detached_put_begin(struct sr_target *target, const char *name,
 static int detached_put_write(struct sr_target_put *put, const void *data, size_t size,
                               struct sr_err *err)
 {
-    struct sr_detached_worker *worker = detached_of(put->target)->worker;
+    struct worker *worker = detached_of(put->target)->worker;
     struct job job = {.call = PUT_WRITE};
     sr_buf_clear(&worker->data); /* it is idle: the put before has succeeded */
     sr_buf_append(&worker->data, data, size);
@@ -278,9 +473,9 @@ static void detached_wake(struct sr_target *target)
 static void detached_close(struct sr_target *target)
 {
     struct detached *detached = detached_of(target);
-    struct sr_detached_worker *worker = detached->worker;
+    struct worker *worker = detached->worker;
     if (!detached->has_thread) {
-        sr_detached_worker_free(worker);
+        free_worker(worker);
         sr_free(detached);
         return;
     }
@@ -314,7 +509,7 @@ struct sr_target *sr_target_detach(struct sr_target *inner, unsigned timeout_ms)
 {
     pthread_condattr_t attributes;
     struct detached *detached = sr_zalloc(sizeof(*detached));
-    struct sr_detached_worker *worker = sr_zalloc(sizeof(*worker));
+    struct worker *worker = sr_zalloc(sizeof(*worker));
     sr_check(pthread_condattr_init(&attributes) == 0);
     sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
     sr_check(pthread_cond_init(&worker->changed, &attributes) == 0);

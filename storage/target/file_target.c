@@ -10,19 +10,62 @@
  * A call on DIR may hang if the mount's server is unreachable. So only the worker thread of
  * detached.h accesses DIR, and opening the target does not.
  */
-#include "storage/target/file_target.h"
-
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/err.h"
 #include "base/file.h"
+#include "base/rate_limit.h"
 #include "storage/target/detached.h"
-#include "storage/target/file_walk.h"
+#include "storage/target/target_impl.h"
+
+/* A file has this prefix until it is complete. */
+#define SR_FILE_INCOMING       ".incoming-"
+#define SR_FILE_TRANSFER_BYTES ((size_t)256 * 1024)
+
+struct sr_file_target {
+    struct sr_target base;
+    char dir[PATH_MAX];
+    struct sr_rate rate;
+};
+
+static inline struct sr_file_target *sr_file_target_of(struct sr_target *target)
+{
+    return (struct sr_file_target *)target;
+}
+
+#define sr_file_fail(err, ...) sr_err_errno(err, errno_status(errno), errno, __VA_ARGS__)
+
+/* Where an object is: an open directory, and the object's name in it. */
+struct sr_file_location {
+    int dir_fd; /* the caller's to close */
+    const char *name;
+};
+
+/* Returns the prefix of the temporary file for the object @name. */
+static inline const char *sr_file_incoming_of(const char *name)
+{
+    return strncmp(name, SR_TARGET_KEYS_PREFIX, strlen(SR_TARGET_KEYS_PREFIX)) == 0
+               ? SR_FILE_INCOMING "keys-"
+               : SR_FILE_INCOMING;
+}
+
+struct sr_file_names {
+    char **names;
+    size_t count;
+    size_t capacity;
+};
 
 /* How long a call may take without progress. It is long, because a network file system has timeouts
  * of its own, and continues when its server is back. */
@@ -32,7 +75,7 @@
 
 /* Maps an errno of the target's file system to a status. sr_err_errno derives SR_NO_SPACE from
  * SR_IO. */
-int sr_file_errno_status(int number)
+static int errno_status(int number)
 {
     if (number != ENOSPC && number != EDQUOT && sr_err_is_shortage(number)) {
         return SR_AGAIN; /* our own limit: the target is not full */
@@ -60,22 +103,27 @@ int sr_file_errno_status(int number)
     }
 }
 
-int sr_file_check_canceled(const struct sr_target *target, struct sr_err *err)
+/* Returns SR_CLOSED if the target was canceled. */
+static int check_canceled(const struct sr_target *target, struct sr_err *err)
 {
     return atomic_load(&target->canceled) ? sr_err_set(err, SR_CLOSED, "the node is shutting down")
                                           : SR_OK;
 }
 
-/* ---- Paths ---- */
+/* ---- Paths ----
+ *
+ * Symbolic links below DIR are never followed. An attacker with access to the backup storage could
+ * otherwise plant a link that makes the node overwrite or remove its own files. */
 
-int sr_file_path(const struct sr_target *target, const char *name, char out[PATH_MAX],
-                 struct sr_err *err)
+/* SR_INVALID when the path is too long. */
+static int join_path(const struct sr_target *target, const char *name, char out[PATH_MAX],
+                     struct sr_err *err)
 {
     int size = snprintf(out, PATH_MAX, "%s/%s", ((const struct sr_file_target *)target)->dir, name);
     return size < PATH_MAX ? SR_OK : sr_err_set(err, SR_INVALID, "the path is too long");
 }
 
-int sr_file_is_directory(const char *path, struct sr_err *err)
+static int is_directory(const char *path, struct sr_err *err)
 {
     struct stat info;
     if (stat(path, &info) != 0) {
@@ -84,13 +132,224 @@ int sr_file_is_directory(const char *path, struct sr_err *err)
     return S_ISDIR(info.st_mode) ? SR_OK : sr_err_set(err, SR_INVALID, "not a directory");
 }
 
-void sr_file_describe(const char *name, const struct stat *info, struct sr_target_object *ret)
+static void describe(const char *name, const struct stat *info, struct sr_target_object *ret)
 {
     memset(ret, 0, sizeof(*ret));
     snprintf(ret->name, sizeof(ret->name), "%s", name);
     ret->size = (uint64_t)info->st_size;
     ret->modified_ms =
         (uint64_t)info->st_mtim.tv_sec * 1000 + (uint64_t)info->st_mtim.tv_nsec / 1000000;
+}
+
+/* Sync the directory @fd. */
+static int sync_dir(int fd, struct sr_err *err)
+{
+    /* Some network file systems cannot sync a directory, and do not need to. */
+    bool is_synced = fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP;
+    return is_synced ? SR_OK : sr_file_fail(err, "sync the directory");
+}
+
+static int step_failed(int parent, const char *component, struct sr_err *err)
+{
+    int failed = errno;
+    struct stat info;
+    if (fstatat(parent, component, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(info.st_mode)) {
+        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and links are not followed",
+                          component);
+    }
+    return sr_err_errno(err, errno_status(failed), failed, "its directory");
+}
+
+/* Open directory @component in @parent. */
+static int step(int parent, const char *component, bool make, int *ret_fd, struct sr_err *err)
+{
+    if (make && mkdirat(parent, component, 0700) != 0 && errno != EEXIST) {
+        return sr_file_fail(err, "create its directory");
+    }
+    int status = make ? sync_dir(parent, err) : SR_OK;
+    if (status != SR_OK) {
+        return status;
+    }
+    *ret_fd = openat(parent, component, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    return *ret_fd >= 0 ? SR_OK : step_failed(parent, component, err);
+}
+
+/* Open the directory of @name; @ret points into @name. With @make, missing directories are created.
+ * SR_REJECTED: there is a symbolic link on the way. */
+static int open_parent(struct sr_target *target, const char *name, bool make,
+                       struct sr_file_location *ret, struct sr_err *err)
+{
+    char component[SR_TARGET_NAME_MAX + 1];
+    int status = SR_OK;
+    int fd = open(sr_file_target_of(target)->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return sr_file_fail(err, "the directory");
+    }
+    for (const char *slash = strchr(name, '/'); slash != NULL && status == SR_OK;
+         slash = strchr(name, '/')) {
+        int next = -1;
+        (void)snprintf(component, sizeof(component), "%.*s", (int)(slash - name), name);
+        status = step(fd, component, make, &next, err);
+        close(fd);
+        fd = next;
+        name = slash + 1;
+    }
+    *ret = (struct sr_file_location){.dir_fd = fd, .name = name};
+    return status;
+}
+
+/* ---- Put ----
+ *
+ * Data is flushed continuously (write-behind in base/file.h), because a single sync of gigabytes at
+ * the end would block other syncs on the same disk, such as the Raft log's. */
+
+struct file_put {
+    struct sr_target_put base;
+    int fd;
+    struct sr_write_behind behind;
+    uint64_t size;
+    char incoming[PATH_MAX];
+};
+
+static int file_put_begin(struct sr_target *target, const char *name,
+                          const struct sr_target_put_options *options, struct sr_target_put **ret,
+                          struct sr_err *err)
+{
+    (void)options;
+    uint64_t random = 0;
+    struct file_put *put = sr_zalloc(sizeof(*put));
+    char incoming[64];
+    int status = is_directory(sr_file_target_of(target)->dir, err);
+    if (status == SR_OK && getrandom(&random, sizeof(random), 0) != sizeof(random)) {
+        status = sr_err_set(err, SR_CRYPTO, "failed to get random bytes");
+    }
+    snprintf(incoming, sizeof(incoming), "%s%016llx", sr_file_incoming_of(name),
+             (unsigned long long)random);
+    if (status == SR_OK) {
+        status = join_path(target, incoming, put->incoming, err);
+    }
+    if (status == SR_OK) {
+        put->fd = open(put->incoming, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        if (put->fd < 0) {
+            status = sr_file_fail(err, "create a file");
+        }
+    }
+    if (status != SR_OK) {
+        sr_free(put);
+        return status;
+    }
+    sr_write_behind_begin(&put->behind, put->fd, 0, false);
+    *ret = &put->base;
+    return SR_OK;
+}
+
+static int file_put_write(struct sr_target_put *base, const void *data, size_t size,
+                          struct sr_err *err)
+{
+    struct file_put *put = (struct file_put *)base;
+    struct sr_target *target = base->target;
+    const uint8_t *at = data;
+    while (size > 0) {
+        int status = check_canceled(target, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        ssize_t done =
+            write(put->fd, at, size < SR_FILE_TRANSFER_BYTES ? size : SR_FILE_TRANSFER_BYTES);
+        if (done < 0 && errno == EINTR) {
+            continue;
+        }
+        if (done <= 0) {
+            return sr_file_fail(err, "write");
+        }
+        at += done;
+        size -= (size_t)done;
+        put->size += (uint64_t)done;
+        target->stats.sent_bytes += (uint64_t)done;
+        atomic_fetch_add_explicit(&target->moved_bytes, (unsigned long long)done,
+                                  memory_order_relaxed);
+        int failed = sr_write_behind_to(&put->behind, put->size);
+        if (failed != 0) {
+            errno = -failed;
+            return sr_file_fail(err, "sync");
+        }
+        (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)done, &target->canceled);
+    }
+    return SR_OK;
+}
+
+/* Not every file system supports renameat2. Without it, a concurrently created file of the same
+ * name is replaced. */
+static int move_to(const struct file_put *put, const struct sr_file_location *location)
+{
+    if (!put->base.options.replace) {
+        if (renameat2(AT_FDCWD, put->incoming, location->dir_fd, location->name,
+                      RENAME_NOREPLACE) == 0) {
+            return 0;
+        }
+        if (errno != EINVAL && errno != ENOSYS && errno != ENOTSUP) {
+            return -1;
+        }
+    }
+    return renameat(AT_FDCWD, put->incoming, location->dir_fd, location->name);
+}
+
+static int publish_file(struct file_put *put, struct sr_err *err)
+{
+    struct sr_file_location location;
+    if (fsync(put->fd) != 0) {
+        return sr_file_fail(err, "sync");
+    }
+    int status = open_parent(put->base.target, put->base.name, true, &location, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    if (move_to(put, &location) != 0) {
+        status = errno == EEXIST ? sr_err_set(err, SR_EXISTS, "the object already exists")
+                                 : sr_file_fail(err, "rename the file");
+    } else {
+        put->incoming[0] = 0;
+        status = sync_dir(location.dir_fd, err);
+    }
+    close(location.dir_fd);
+    return status;
+}
+
+static void put_free(struct file_put *put)
+{
+    close(put->fd);
+    if (put->incoming[0] != 0) {
+        unlink(put->incoming);
+    }
+    sr_free(put);
+}
+
+static int file_put_finish(struct sr_target_put *base, struct sr_target_object *ret,
+                           struct sr_err *err)
+{
+    struct file_put *put = (struct file_put *)base;
+    struct stat info;
+    int status = check_canceled(base->target, err);
+    if (status == SR_OK) {
+        status = publish_file(put, err);
+    }
+    if (status == SR_OK && fstat(put->fd, &info) != 0) {
+        status = sr_file_fail(err, "stat the file");
+    }
+    if (status == SR_OK && (uint64_t)info.st_size != base->size) {
+        status = sr_err_set(err, SR_CORRUPT, "size mismatch: %lld of %llu bytes stored",
+                            (long long)info.st_size, (unsigned long long)base->size);
+    }
+    if (status == SR_OK) {
+        describe(base->name, &info, ret);
+    }
+    put_free(put);
+    return status;
+}
+
+static void file_put_abort(struct sr_target_put *base)
+{
+    put_free((struct file_put *)base);
 }
 
 /* ---- Get ---- */
@@ -125,7 +384,7 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
         } else if (got == 0) {
             status = sr_err_set(err, SR_CORRUPT, "the file was truncated during the read");
         } else {
-            status = sr_file_check_canceled(target, err);
+            status = check_canceled(target, err);
         }
         if (status == SR_OK) {
             offset += (uint64_t)got;
@@ -146,7 +405,7 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
 {
     struct sr_file_location location;
     struct stat info;
-    int status = sr_file_open_parent(target, name, false, &location, err);
+    int status = open_parent(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
@@ -167,6 +426,100 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
     return status;
 }
 
+/* ---- Listing ---- */
+
+/* Files and directories have lists of their own. The name of a directory ends with "/". */
+static void add_name(struct sr_file_names *names, const char *name)
+{
+    if (names->count == names->capacity) {
+        names->capacity = names->capacity == 0 ? 64 : names->capacity * 2;
+        names->names = sr_realloc(names->names, names->capacity * sizeof(*names->names));
+    }
+    names->names[names->count++] = sr_strdup(name);
+}
+
+static void names_close(struct sr_file_names *names)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        sr_free(names->names[i]);
+    }
+    sr_free(names->names);
+    memset(names, 0, sizeof(*names));
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Whether a name below directory @name ("a/b/") can begin with @prefix. */
+static bool may_match(const char *name, const char *prefix)
+{
+    size_t name_size = strlen(name);
+    size_t prefix_size = strlen(prefix);
+    return strncmp(name, prefix, name_size < prefix_size ? name_size : prefix_size) == 0;
+}
+
+static void classify_entry(DIR *dir, const struct dirent *entry, const char *parent,
+                           const char *prefix, struct sr_file_names *files,
+                           struct sr_file_names *dirs)
+{
+    char name[SR_TARGET_NAME_MAX + 1];
+    struct stat info;
+    int size = snprintf(name, sizeof(name), "%s%s", parent, entry->d_name);
+    if (size >= SR_TARGET_NAME_MAX || !sr_target_name_is_valid(name) ||
+        fstatat(dirfd(dir), entry->d_name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
+        return;
+    }
+    if (S_ISREG(info.st_mode) && strncmp(name, prefix, strlen(prefix)) == 0) {
+        add_name(files, name);
+    } else if (S_ISDIR(info.st_mode)) {
+        memcpy(name + size, "/", 2);
+        if (may_match(name, prefix)) {
+            add_name(dirs, name);
+        }
+    }
+}
+
+static int walk_one(const char *root, const char *parent, const char *prefix,
+                    struct sr_file_names *files, struct sr_file_names *dirs, struct sr_err *err)
+{
+    char path[PATH_MAX + SR_TARGET_NAME_MAX];
+    snprintf(path, sizeof(path), "%s/%s", root, parent);
+    DIR *dir = opendir(path);
+    if (dir == NULL) {
+        return errno == ENOENT && parent[0] != 0
+                   ? SR_OK
+                   : sr_err_errno(err, errno == EACCES ? SR_REJECTED : SR_IO, errno,
+                                  "read the directory");
+    }
+    errno = 0;
+    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        classify_entry(dir, entry, parent, prefix, files, dirs);
+        errno = 0;
+    }
+    int status = errno == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read the directory");
+    closedir(dir);
+    return status;
+}
+
+/* Adds the names of all files under @dir that start with @prefix, in strcmp order. Skips invalid
+ * names and files that disappear. Zero-initialize @names, and close it even after an error. */
+static int walk(const char *dir, const char *prefix, struct sr_file_names *names,
+                struct sr_err *err)
+{
+    struct sr_file_names dirs = {0};
+    int status = walk_one(dir, "", prefix, names, &dirs, err);
+    for (size_t i = 0; i < dirs.count && status == SR_OK; i++) {
+        status = walk_one(dir, dirs.names[i], prefix, names, &dirs, err);
+    }
+    names_close(&dirs);
+    if (names->count > 0) {
+        qsort(names->names, names->count, sizeof(*names->names), compare_names);
+    }
+    return status;
+}
+
 /* ---- Head, list, remove ---- */
 
 static int file_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
@@ -174,7 +527,7 @@ static int file_head(struct sr_target *target, const char *name, struct sr_targe
 {
     struct sr_file_location location;
     struct stat info;
-    int status = sr_file_open_parent(target, name, false, &location, err);
+    int status = open_parent(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
@@ -188,7 +541,7 @@ static int file_head(struct sr_target *target, const char *name, struct sr_targe
     if (!S_ISREG(info.st_mode)) {
         return sr_err_set(err, SR_NOT_FOUND, "not a regular file");
     }
-    sr_file_describe(name, &info, ret);
+    describe(name, &info, ret);
     return SR_OK;
 }
 
@@ -196,13 +549,13 @@ static int file_list(struct sr_target *target, const char *prefix, sr_target_eac
                      void *arg, struct sr_err *err)
 {
     struct sr_file_names names = {0};
-    int status = sr_file_is_directory(sr_file_target_of(target)->dir, err);
+    int status = is_directory(sr_file_target_of(target)->dir, err);
     if (status == SR_OK) {
-        status = sr_file_walk(sr_file_target_of(target)->dir, prefix, &names, err);
+        status = walk(sr_file_target_of(target)->dir, prefix, &names, err);
     }
     for (size_t i = 0; i < names.count && status == SR_OK; i++) {
         struct sr_target_object object;
-        status = sr_file_check_canceled(target, err);
+        status = check_canceled(target, err);
         if (status == SR_OK) {
             status = file_head(target, names.names[i], &object, err);
             if (status == SR_NOT_FOUND) { /* removed meanwhile, or never a file */
@@ -214,19 +567,19 @@ static int file_list(struct sr_target *target, const char *prefix, sr_target_eac
             status = each(arg, &object, err);
         }
     }
-    sr_file_names_close(&names);
+    names_close(&names);
     return status;
 }
 
 static int file_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
     struct sr_file_location location;
-    int status = sr_file_open_parent(target, name, false, &location, err);
+    int status = open_parent(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
     status = unlinkat(location.dir_fd, location.name, 0) == 0
-                 ? sr_file_sync(location.dir_fd, err)
+                 ? sync_dir(location.dir_fd, err)
                  : sr_file_fail(err, "remove the file");
     close(location.dir_fd);
     return status;
@@ -240,7 +593,7 @@ static int clean_file(int dir_fd, const char *name, uint64_t before_ms, uint64_t
     if (fstatat(dir_fd, name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
         return -1;
     }
-    sr_file_describe("", &info, &object);
+    describe("", &info, &object);
     if (object.modified_ms >= before_ms) {
         return 0;
     }
@@ -272,7 +625,7 @@ static int file_clean(struct sr_target *target, const char *prefix, uint64_t bef
 
 static int file_probe(struct sr_target *target, struct sr_err *err)
 {
-    return sr_file_is_directory(sr_file_target_of(target)->dir, err);
+    return is_directory(sr_file_target_of(target)->dir, err);
 }
 
 static void file_wake(struct sr_target *target)
@@ -290,10 +643,10 @@ static const struct sr_target_kind file_kind = {
     .close = file_close,
     .wake = file_wake,
     .probe = file_probe,
-    .put_begin = sr_file_put_begin,
-    .put_write = sr_file_put_write,
-    .put_finish = sr_file_put_finish,
-    .put_abort = sr_file_put_abort,
+    .put_begin = file_put_begin,
+    .put_write = file_put_write,
+    .put_finish = file_put_finish,
+    .put_abort = file_put_abort,
     .get = file_get,
     .head = file_head,
     .list = file_list,

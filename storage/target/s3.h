@@ -3,12 +3,10 @@
  * An S3 bucket as a target: what its source files share. Inside storage/target only.
  *
  *   s3.c          opens, probes
- *   s3_request.c  one request, with its retries
- *   s3_error.c   explains a failure in words
+ *   s3_request.c  one request, with its address, retries, and error
  *   s3_object.c   get, head, remove
  *   s3_list.c     lists objects, versions and unfinished uploads
  *   s3_put.c      puts, in one request or in parts
- *   s3_parts.c    the parts that are being sent
  */
 #ifndef SR_STORAGE_TARGET_S3_H
 #define SR_STORAGE_TARGET_S3_H
@@ -53,7 +51,7 @@ static inline struct sr_s3 *sr_s3_of(struct sr_target *target)
     return (struct sr_s3 *)target;
 }
 
-/* ---- Addresses (s3_address.c) ---- */
+/* ---- Addresses (s3_request.c) ---- */
 
 /* Append @text, percent-encoded except for unreserved characters, and "/" if @keep_slash. */
 void sr_s3_encode(struct sr_buf *out, const char *text, bool keep_slash);
@@ -111,10 +109,6 @@ unsigned sr_s3_request_step(struct sr_s3_request *request);
 int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr_err *err);
 /* Stop @request if it runs, free what it holds, and wipe it. */
 void sr_s3_request_close(struct sr_s3_request *request);
-/* Formats the failure in request->err from the retry decision, @error, and the response. */
-void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *error);
-/* Gets the reason for a rejected HEAD, whose response has no body, by sending an equivalent GET. */
-void sr_s3_fetch_error_details(struct sr_s3_request *head);
 static inline struct sr_bytes sr_s3_response_body(const struct sr_s3_request *request)
 {
     return (struct sr_bytes){request->exchange.response.body.data,

@@ -4,8 +4,6 @@
  * larger one is a multipart upload: each part is sent as soon as it is full, and S3 creates the
  * object when the upload is completed.
  */
-#include "storage/target/s3_put.h"
-
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -13,6 +11,210 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "storage/target/s3.h"
+
+#define SR_S3_PARTS_MAX 10000 /* S3's limit per upload */
+
+struct sr_s3_part {
+    bool used; /* being filled or uploaded */
+    unsigned number;
+    uint8_t *data; /* part_bytes, kept for the next one */
+    size_t size;
+    struct sr_s3_request request;
+};
+
+struct sr_s3_sent {
+    char etag[72];   /* with its quotes */
+    char sha256[48]; /* base64 */
+};
+
+struct sr_s3_put {
+    struct sr_target_put base;
+    struct sr_s3 *s3;
+    size_t part_bytes;
+    char upload[SR_S3_TEXT_MAX]; /* "": everything fits into one part so far */
+    struct sr_s3_part parts[SR_TARGET_UPLOAD_CONCURRENCY_MAX + 1];
+    unsigned part_count; /* upload_concurrency, plus one being filled */
+    struct sr_s3_part *filling;
+    struct sr_s3_sent *sent; /* by number - 1 */
+    unsigned sent_count, sent_capacity;
+};
+
+/* ---- Parts ----
+ *
+ * Several parts are uploaded at a time. Each has a buffer, and one more is being filled. */
+
+static void add_checksum(struct sr_s3_request *request)
+{
+    sr_s3_header(request, "x-amz-checksum-sha256", request->body_sha256);
+    sr_s3_header(request, "x-amz-sdk-checksum-algorithm", "SHA256");
+}
+
+/* The etag is copied into an XML document, so it must not contain markup. */
+static bool is_etag(const char *etag)
+{
+    size_t size = strcspn(etag, "<>&");
+    return size > 0 && etag[size] == 0 && size < sizeof(((struct sr_s3_sent *)NULL)->etag);
+}
+
+/* Records the ETag of the uploaded @part. */
+static int record_etag(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *err)
+{
+    struct sr_s3_sent *sent = &put->sent[part->number - 1];
+    const char *etag = part->request.exchange.response.etag;
+    if (!is_etag(etag)) {
+        return sr_err_set(err, SR_FORMAT, "the response for part %u has no valid ETag",
+                          part->number);
+    }
+    snprintf(sent->etag, sizeof(sent->etag), "%s", etag);
+    snprintf(sent->sha256, sizeof(sent->sha256), "%s", part->request.body_sha256);
+    return SR_OK;
+}
+
+/* Continue all parts that are being sent. @ret_wait_ms: how long the caller may wait before the
+ * next step. */
+static int step(struct sr_s3_put *put, unsigned *ret_wait_ms, unsigned *ret_in_flight,
+                struct sr_err *err)
+{
+    *ret_wait_ms = 1000;
+    *ret_in_flight = 0;
+    for (unsigned i = 0; i < put->part_count; i++) {
+        struct sr_s3_part *part = &put->parts[i];
+        if (!part->used || part == put->filling) {
+            continue;
+        }
+        unsigned wait_ms = sr_s3_request_step(&part->request);
+        if (part->request.state != SR_S3_ENDED) {
+            (*ret_in_flight)++;
+            *ret_wait_ms = wait_ms < *ret_wait_ms ? wait_ms : *ret_wait_ms;
+            continue;
+        }
+        int status = part->request.status;
+        if (status != SR_OK) {
+            sr_err_set(err, status, "part %u: %.400s", part->number, part->request.err.text);
+        } else {
+            status = record_etag(put, part, err);
+        }
+        sr_s3_request_close(&part->request);
+        part->used = false;
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    return SR_OK;
+}
+
+static struct sr_s3_part *find_free(struct sr_s3_put *put)
+{
+    for (unsigned i = 0; i < put->part_count; i++) {
+        if (!put->parts[i].used) {
+            return &put->parts[i];
+        }
+    }
+    return NULL;
+}
+
+/* Wait for a free part to fill. Fails if any part that was being sent has failed. */
+static int parts_acquire(struct sr_s3_put *put, struct sr_s3_part **ret, struct sr_err *err)
+{
+    struct sr_s3_part *part = NULL;
+    unsigned wait_ms = 0, in_flight = 0;
+    int status = step(put, &wait_ms, &in_flight, err);
+    while (status == SR_OK && (part = find_free(put)) == NULL) {
+        sr_http_step(put->s3->http, wait_ms);
+        status = step(put, &wait_ms, &in_flight, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    if (part->data == NULL) {
+        part->data = sr_try_alloc(put->part_bytes);
+        if (part->data == NULL) {
+            return sr_err_set(err, SR_LIMIT, "out of memory for a part buffer");
+        }
+    }
+    part->used = true;
+    part->size = 0;
+    *ret = part;
+    return SR_OK;
+}
+
+static void grow_sent(struct sr_s3_put *put)
+{
+    if (put->sent_count == put->sent_capacity) {
+        put->sent_capacity = put->sent_capacity == 0 ? 64 : put->sent_capacity * 2;
+        put->sent = sr_realloc(put->sent, put->sent_capacity * sizeof(*put->sent));
+    }
+    memset(&put->sent[put->sent_count++], 0, sizeof(*put->sent));
+}
+
+/* Share the rate limit among the parts. 0: no limit. */
+static uint64_t part_speed(const struct sr_s3 *s3)
+{
+    uint64_t speed = s3->bytes_per_second / s3->upload_concurrency;
+    return s3->bytes_per_second > 0 && speed == 0 ? 1 : speed;
+}
+
+/* Continue sending, without waiting. */
+static int parts_pump(struct sr_s3_put *put, struct sr_err *err)
+{
+    unsigned wait_ms = 0, in_flight = 0;
+    sr_http_step(put->s3->http, 0);
+    return step(put, &wait_ms, &in_flight, err);
+}
+
+/* Start to send @part, with the next number. */
+static int parts_send(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *err)
+{
+    struct sr_s3 *s3 = put->s3;
+    struct sr_buf query = {0};
+    char number[32];
+    if (put->sent_count == SR_S3_PARTS_MAX) {
+        return sr_err_set(err, SR_LIMIT,
+                          "an object has at most %d parts of %zu bytes: increase part_bytes",
+                          SR_S3_PARTS_MAX, s3->part_bytes);
+    }
+    grow_sent(put);
+    part->number = put->sent_count;
+    snprintf(number, sizeof(number), "partNumber=%u&uploadId=", part->number);
+    sr_buf_append(&query, number, strlen(number));
+    sr_s3_encode(&query, put->upload, false);
+    sr_buf_append_u8(&query, 0);
+    part->request = (struct sr_s3_request){
+        .method = SR_HTTP_PUT,
+        .address = sr_s3_address(s3, put->base.name, (const char *)query.data),
+        .body = part->data,
+        .body_size = part->size,
+        .bytes_per_second = part_speed(s3),
+        .prepare = s3->checksum_sha256 ? add_checksum : NULL};
+    sr_buf_close(&query);
+    sr_s3_request_start(s3, &part->request);
+    return parts_pump(put, err);
+}
+
+/* Wait until all parts have arrived. */
+static int parts_wait(struct sr_s3_put *put, struct sr_err *err)
+{
+    unsigned wait_ms = 0, in_flight = 0;
+    int status = step(put, &wait_ms, &in_flight, err);
+    while (status == SR_OK && in_flight > 0) {
+        sr_http_step(put->s3->http, wait_ms);
+        status = step(put, &wait_ms, &in_flight, err);
+    }
+    return status;
+}
+
+/* Stop all requests and free all parts. */
+static void parts_close(struct sr_s3_put *put)
+{
+    for (unsigned i = 0; i < put->part_count; i++) {
+        sr_s3_request_close(&put->parts[i].request);
+        sr_free(put->parts[i].data);
+    }
+    sr_free(put->sent);
+    put->part_count = 0;
+    put->sent = NULL;
+}
 
 #define DATE_MAX 32
 
@@ -217,7 +419,7 @@ static void discard(struct sr_s3_put *put, int status)
 {
     bool best_effort = atomic_load(&put->s3->base.canceled) || status == SR_NETWORK ||
                        status == SR_TIMEOUT || status == SR_CLOSED;
-    sr_s3_parts_close(put);
+    parts_close(put);
     if (put->upload[0] != 0) {
         abort_upload(put, best_effort);
     }
@@ -248,7 +450,7 @@ static int send_filled(struct sr_s3_put *put, struct sr_err *err)
     int status = put->upload[0] == 0 ? begin_upload(put, err) : SR_OK;
     if (status == SR_OK) {
         put->filling = NULL;
-        status = sr_s3_parts_send(put, part, err);
+        status = parts_send(put, part, err);
     }
     return status;
 }
@@ -264,7 +466,7 @@ int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, s
             status = send_filled(put, err);
         }
         if (status == SR_OK && put->filling == NULL) {
-            status = sr_s3_parts_acquire(put, &put->filling, err);
+            status = parts_acquire(put, &put->filling, err);
         }
         if (status == SR_OK) {
             struct sr_s3_part *part = put->filling;
@@ -278,7 +480,7 @@ int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, s
     if (status == SR_OK && atomic_load(&put->s3->base.canceled)) {
         status = sr_err_set(err, SR_CLOSED, "the node is shutting down");
     }
-    return status == SR_OK && put->sent_count > 0 ? sr_s3_parts_pump(put, err) : status;
+    return status == SR_OK && put->sent_count > 0 ? parts_pump(put, err) : status;
 }
 
 /* ---- Finish ---- */
@@ -370,7 +572,7 @@ static int finish_put(struct sr_s3_put *put, struct sr_target_object *ret, struc
     } else {
         status = send_filled(put, err);
         if (status == SR_OK) {
-            status = sr_s3_parts_wait(put, err);
+            status = parts_wait(put, err);
         }
         if (status == SR_OK) {
             status = complete_upload(put, err);

@@ -9,6 +9,7 @@
  * The body is hashed once. The hash is signed, so the server rejects a body that was altered in
  * transit. Content-MD5 is also sent, because some servers require it for locked objects.
  */
+#include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +20,132 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "storage/target/s3.h"
+
+/* ---- Addresses ---- */
+
+static bool is_unreserved(char c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+           c == '.' || c == '_' || c == '~';
+}
+
+void sr_s3_encode(struct sr_buf *out, const char *text, bool keep_slash)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    for (; *text != 0; text++) {
+        unsigned char c = (unsigned char)*text;
+        if (is_unreserved(*text) || (c == '/' && keep_slash)) {
+            sr_buf_append_u8(out, c);
+        } else {
+            sr_buf_append_u8(out, '%');
+            sr_buf_append_u8(out, (uint8_t)digits[c >> 4]);
+            sr_buf_append_u8(out, (uint8_t)digits[c & 15]);
+        }
+    }
+}
+
+char *sr_s3_address(const struct sr_s3 *s3, const char *name, const char *query)
+{
+    struct sr_buf out = {0};
+    sr_buf_append(&out, s3->origin, strlen(s3->origin));
+    sr_buf_append_u8(&out, '/');
+    if (!s3->virtual_host) {
+        sr_s3_encode(&out, s3->bucket, true);
+        if (name != NULL) {
+            sr_buf_append_u8(&out, '/');
+        }
+    }
+    if (name != NULL) {
+        sr_s3_encode(&out, s3->prefix, true);
+        sr_s3_encode(&out, name, true);
+    }
+    if (query[0] != 0) {
+        sr_buf_append_u8(&out, '?');
+        sr_buf_append(&out, query, strlen(query));
+    }
+    sr_buf_append_u8(&out, 0);
+    return (char *)out.data;
+}
+
+/* ---- Errors ---- */
+
+#define CLOCK_TEXT_MAX 96
+/* S3 accepts up to 15 minutes of clock skew. Skew below this threshold is never the cause. */
+#define SKEW_MS_MIN UINT64_C(240000)
+
+/* Reports clock skew, which causes many rejections that servers do not explain. @date_ms is the
+ * response's date, or 0. */
+static void compare_clocks(uint64_t date_ms, char out[CLOCK_TEXT_MAX])
+{
+    uint64_t now_ms = sr_clock_wall_ms();
+    uint64_t skew_ms = now_ms > date_ms ? now_ms - date_ms : date_ms - now_ms;
+    if (date_ms != 0 && skew_ms >= SKEW_MS_MIN) {
+        snprintf(out, CLOCK_TEXT_MAX, "; this machine's clock is %" PRIu64 " min %s the server's",
+                 skew_ms / 60000, now_ms > date_ms ? "ahead of" : "behind");
+    }
+}
+
+/* Formats the failure in request->err from the retry decision, @error, and the response. */
+static void explain(struct sr_s3_request *request, const struct sr_s3_error *error)
+{
+    const struct sr_http_exchange *exchange = &request->exchange;
+    const struct sr_retry_decision *decision = &request->decision;
+    const char *region = error->region[0] != 0 ? error->region : exchange->response.region;
+    char tries[32] = "";
+    char clock[CLOCK_TEXT_MAX] = "";
+    if (request->attempt > 1) {
+        snprintf(tries, sizeof(tries), ", %u attempts", request->attempt);
+    }
+    if (exchange->result != CURLE_OK) {
+        sr_err_set(&request->err, decision->status, "%s%s%s%s",
+                   exchange->reason[0] != 0 ? exchange->reason
+                                            : curl_easy_strerror(exchange->result),
+                   tries, decision->hint != NULL ? "; " : "",
+                   decision->hint != NULL ? decision->hint : "");
+        return;
+    }
+    if (decision->status == SR_REJECTED) {
+        compare_clocks(exchange->response.date_ms, clock);
+    }
+    sr_err_set(&request->err, decision->status, "the server returned %ld%s%s%s%s%s%s%s%s",
+               exchange->response.status, error->code[0] != 0 ? " " : "", error->code, tries,
+               decision->hint != NULL ? "; " : "", decision->hint != NULL ? decision->hint : "",
+               region[0] != 0 && decision->status == SR_REJECTED ? "; its region is " : "",
+               decision->status == SR_REJECTED ? region : "", clock);
+}
+
+/* ---- Rejected HEAD requests ---- */
+
+static void add_range(struct sr_s3_request *request)
+{
+    sr_s3_header(request, "range", "bytes=0-0");
+}
+
+static int discard_body(void *arg, const struct sr_http_response *response, const void *data,
+                        size_t size)
+{
+    (void)arg;
+    (void)response;
+    (void)data;
+    (void)size;
+    return SR_CLOSED;
+}
+
+/* Gets the reason for a rejected HEAD, whose response has no body, by sending an equivalent GET. */
+static void fetch_error_details(struct sr_s3_request *head)
+{
+    struct sr_s3_request get = {.method = SR_HTTP_GET,
+                                .address = sr_strdup(head->address),
+                                .best_effort = true,
+                                .prepare = add_range,
+                                .on_data = discard_body};
+    if (sr_s3_request_run(head->s3, &get, NULL) == SR_REJECTED) {
+        head->err = get.err;
+    }
+    sr_s3_request_close(&get);
+}
+
+/* ---- Requests ---- */
 
 #define MS_NS                  ((uint64_t)1000000)
 #define BEST_EFFORT_TIMEOUT_MS 3000
@@ -280,7 +407,7 @@ static void finish_attempt(struct sr_s3_request *request)
     if (request->decision.status == SR_OK) {
         end_request(request, SR_OK);
     } else if (!schedule_retry(request)) {
-        sr_s3_explain(request, &error);
+        explain(request, &error);
         end_request(request, request->decision.status);
     }
 }
@@ -310,7 +437,7 @@ int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr
     }
     if (request->method == SR_HTTP_HEAD && request->status == SR_REJECTED &&
         request->exchange.response.status >= 400) {
-        sr_s3_fetch_error_details(request);
+        fetch_error_details(request);
     }
     if (request->status != SR_OK && err != NULL) {
         *err = request->err;

@@ -26,7 +26,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"

@@ -13,7 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/list.h"
-#include "base/log_rate.h"
+#include "base/log.h"
 #include "node/api/api.h"
 #include "node/api/core/service.h"
 #include "node/cluster/safety_rules.h"

@@ -8,7 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/list.h"
-#include "base/log_rate.h"
+#include "base/log.h"
 #include "node/api/api.h"
 #include "proto/limits.h"
 #include "proto/rpc.pb-c.h"

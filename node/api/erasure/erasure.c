@@ -9,7 +9,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/secret.h"
 #include "node/backup/erasure/readable.h"

@@ -14,10 +14,10 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/tree.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
 #include "storage/encryption/archive_key.h"

@@ -21,7 +21,6 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/file.h"
-#include "base/write_behind.h"
 
 #define CHUNK_BYTES ((size_t)256 * 1024)
 #define NO_GROUP    SIZE_MAX

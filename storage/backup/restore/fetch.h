@@ -26,7 +26,7 @@
 struct sr_fetch {
     struct sr_target *target;
     const char *dir;             /* must exist, and is used exclusively */
-    bool is_background;          /* the disk is shared: pace the writes (base/write_behind.h) */
+    bool is_background;          /* the disk is shared: pace the writes (base/file.h) */
     const atomic_bool *stopping; /* NULL: never. Set it from any thread: SR_CLOSED, soon */
     /* Called periodically: @bytes of the archive of @manifest are downloaded. Optional. */
     void (*progress)(void *arg, const struct sr_manifest *manifest, uint64_t bytes);

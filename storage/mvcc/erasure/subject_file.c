@@ -17,7 +17,6 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/secret.h"
-#include "base/shred.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/store_internal.h"

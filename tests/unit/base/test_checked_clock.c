@@ -2,7 +2,7 @@
  *
  * How the checked clock follows a wall clock that jumps, is corrected, or is confirmed.
  */
-#include "base/checked_clock.h"
+#include "base/clock.h"
 #include "tests/unit/cmocka.h"
 
 #define SECOND UINT64_C(1000)
