@@ -106,8 +106,8 @@ def remembered_answer_bytes(caller):
         except grpc.RpcError as error:
             assert error.code() == grpc.StatusCode.ALREADY_EXISTS
             return False
-    assert is_remembered(LIMITS["REMEMBERED_ANSWER_BYTES_MAX"] - 100)
-    assert not is_remembered(LIMITS["REMEMBERED_ANSWER_BYTES_MAX"])
+    assert is_remembered(LIMITS["DEDUP_RESULT_BYTES_MAX"] - 100)
+    assert not is_remembered(LIMITS["DEDUP_RESULT_BYTES_MAX"])
 
 
 # They take a little less memory than SR_UNPACK_BYTES_MAX.
@@ -120,16 +120,15 @@ CASES = {
     "TXN_OPS_MAX": txn_ops,
     "MESSAGE_DEPTH_MAX": message_depth,
     "UNPACK_BYTES_MAX": unpack_bytes,
-    "REMEMBERED_ANSWER_BYTES_MAX": remembered_answer_bytes,
+    "DEDUP_RESULT_BYTES_MAX": remembered_answer_bytes,
 }
 ELSEWHERE = {
     "APPLY_UNPACK_BYTES_MAX": "tests/unit/proto/test_command.c",
     "REQUEST_BYTES_CEILING": "tests/cluster/kv/test_request_size.py",
     "RESPONSE_BYTES_MAX": "tests/unit/storage/state/kv/test_txn.c",
     "TXN_FREE_PASSES_MAX": "tests/unit/storage/state/kv/test_txn.c",
-    "TXN_WORK_MAX": "tests/unit/node/api/kv/test_long_requests.c, tests/attack/test_heavy_transactions.py",
-    "REMEMBERED_REQUESTS_MAX": "tests/unit/storage/mvcc/dedup/test_request_ids.c",
-    "TIMED_REQUESTS_MAX": "likewise",
+    "TXN_COST_MAX": "tests/unit/node/api/kv/test_long_requests.c, tests/attack/test_heavy_transactions.py",
+    "DEDUP_TIMED_ENTRIES_MAX": "tests/unit/storage/mvcc/dedup/test_request_ids.c",
     "ACTOR_BYTES_MAX": "tests/cluster/auth/test_spiffe.py",
     "SPIFFE_PREFIX": "not a limit",
 }
