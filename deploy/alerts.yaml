@@ -1,9 +1,8 @@
-# Alert rules for Prometheus: what a person has to look at.
+# Prometheus alert rules for Strongroom.
 #
-# One Prometheus may look at many clusters, whose targets have equal names: each rule is about one
-# cluster, by its id, which also tells a cluster from the one that it was restored from. Each node
-# tells all of the cluster's off-site record, so that one that can be scraped is enough, if it knows a
-# leader: one that is cut off believes that all is well.
+# One Prometheus may monitor several clusters whose targets have the same names, so each rule groups by
+# cluster ID, which also distinguishes a restored cluster from the original. Every node reports the entire
+# backup catalog, so one scraped node is enough, provided that it has a leader: an isolated node reports stale data.
 groups:
   - name: strongroom-cluster
     rules:
@@ -11,7 +10,7 @@ groups:
         expr: strongroom_node_info and on (job, instance) (strongroom_is_leader == 1)
       - record: strongroom:member_up
         expr: max by (cluster, cluster_id, member) (strongroom_member_up * on (job, instance) group_left (cluster, cluster_id) strongroom:leader)
-      # `up` with the names that the target last told. It remembers them by itself.
+      # `up` with the labels that the target last reported. The rule carries them forward while it is down.
       - record: strongroom:up
         expr: up * on (job, instance) group_left (cluster, cluster_id, member) topk by (job, instance) (1, strongroom_node_info or on (job, instance) (last_over_time(strongroom:up[1h]) * 0 + 1))
       - alert: StrongroomNoLeader
@@ -20,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster has no leader.
-          description: "No node of {{ $labels.cluster }} that can be scraped knows a leader. Alerts about members and backups are silent meanwhile."
+          description: "No scraped node of {{ $labels.cluster }} has a leader. Member and backup alerts do not fire meanwhile."
           runbook_url: "docs/operations/alerts.md#strongroomnoleader"
       - alert: StrongroomClusterUnreachable
         expr: max by (cluster, cluster_id) (strongroom:up) == 0
@@ -51,124 +50,124 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: A member is behind.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} lacks {{ $value }} entries."
+          summary: A member is lagging.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} is {{ $value }} entries behind the leader."
           runbook_url: "docs/operations/alerts.md#strongroommemberlagging"
       - alert: StrongroomLeaderChanges
         expr: max by (cluster, cluster_id) (increase(strongroom_leader_changes_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 10
         labels: {severity: warning}
         annotations:
-          summary: The leader changes often.
+          summary: The leader changes frequently.
           description: "The leader of {{ $labels.cluster }} changed more than 10 times in 10 minutes."
           runbook_url: "docs/operations/alerts.md#strongroomleaderchanges"
       - alert: StrongroomReplicasDiverged
         expr: max by (cluster, cluster_id) ((strongroom_cluster_alarms{alarm="CORRUPT"} > 0 or increase(strongroom_consistency_check_inconclusive_total[1h]) > 0) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info)
         labels: {severity: critical}
         annotations:
-          summary: Replicas differ.
+          summary: Replicas have diverged.
           description: "The members of {{ $labels.cluster }} do not have the same records."
           runbook_url: "docs/operations/alerts.md#strongroomreplicasdiverged"
       - alert: StrongroomFailedLogins
         expr: sum by (cluster, cluster_id) (increase(strongroom_logins_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 20
         labels: {severity: warning}
         annotations:
-          summary: Many logins fail.
-          description: "{{ $labels.cluster }} refused {{ $value | humanize }} logins in 5 minutes."
+          summary: Many logins are failing.
+          description: "{{ $labels.cluster }} rejected {{ $value | humanize }} logins in 5 minutes."
           runbook_url: "docs/operations/alerts.md#strongroomfailedlogins"
   - name: strongroom-backups
     rules:
       - record: strongroom:node_with_leader
         expr: strongroom_node_info and on (job, instance) (strongroom_has_leader == 1)
       - alert: StrongroomFullBackupOverdue
-        # Five a day are 4.8 hours apart: this is one that failed, and the next one as well.
+        # Five backups a day are 4.8 hours apart, so this means two failures in a row.
         expr: time() - (max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type="full"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) != 0) > 36000
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A snapshot is overdue.
-          description: "No snapshot of {{ $labels.cluster }} has reached {{ $labels.target }} for {{ $value | humanizeDuration }}."
+          summary: A full backup is overdue.
+          description: "No full backup of {{ $labels.cluster }} has reached {{ $labels.target }} for {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomfullbackupoverdue"
       - alert: StrongroomNoFullBackup
         expr: max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type="full"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) == 0
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: A target has no snapshot.
-          description: "No snapshot of {{ $labels.cluster }} has ever reached {{ $labels.target }}."
+          summary: A target has no full backup.
+          description: "No full backup of {{ $labels.cluster }} has ever reached {{ $labels.target }}."
           runbook_url: "docs/operations/alerts.md#strongroomnofullbackup"
       - alert: StrongroomBackupLag
-        # The most that any of them says: who is behind itself says too little.
+        # Use the maximum, because a lagging node underreports.
         expr: max by (cluster, cluster_id, target) (strongroom_backup_lag_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 300
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Changes are not shipped.
-          description: "{{ $labels.target }} lacks what was written to {{ $labels.cluster }} in the last {{ $value | humanizeDuration }}."
+          summary: Recent writes are not backed up.
+          description: "{{ $labels.target }} is missing the writes to {{ $labels.cluster }} of the last {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroombackuplag"
       - alert: StrongroomBackupFailures
         expr: sum by (cluster, cluster_id, member, target, type, reason) (increase(strongroom_backup_failures_total[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 5
         labels: {severity: warning}
         annotations:
-          summary: Shipping fails often.
-          description: "Shipping {{ $labels.type }} from {{ $labels.member }} of {{ $labels.cluster }} to {{ $labels.target }} fails: {{ $labels.reason }}."
+          summary: Backups fail repeatedly.
+          description: "Backups ({{ $labels.type }}) from {{ $labels.member }} of {{ $labels.cluster }} to {{ $labels.target }} are failing: {{ $labels.reason }}."
           runbook_url: "docs/operations/alerts.md#strongroombackupfailures"
       - alert: StrongroomBackupRejected
         expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_failures_total{reason=~"rejected|full|not_found"}[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
         labels: {severity: critical}
         annotations:
-          summary: A target refuses backups.
-          description: "{{ $labels.target }} refuses what {{ $labels.member }} of {{ $labels.cluster }} ships: a person has to act."
+          summary: A target rejects backups.
+          description: "{{ $labels.target }} rejects the uploads of {{ $labels.member }} of {{ $labels.cluster }}. This needs an operator."
           runbook_url: "docs/operations/alerts.md#strongroombackuprejected"
       - alert: StrongroomRestoreTestFailed
         expr: min by (cluster, cluster_id, target) (strongroom_restore_test_last_successful * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) == 0
         labels: {severity: critical}
         annotations:
-          summary: A snapshot cannot be restored.
-          description: "The last snapshot of {{ $labels.cluster }} at {{ $labels.target }} that a drill looked at cannot be restored."
+          summary: A full backup failed its restore test.
+          description: "The most recently tested backup of {{ $labels.cluster }} at {{ $labels.target }} cannot be restored."
           runbook_url: "docs/operations/alerts.md#strongroomrestoretestfailed"
       - alert: StrongroomFullBackupsMissing
         expr: max by (cluster, cluster_id, target) (strongroom_backup_full_missing * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
         labels: {severity: critical}
         annotations:
-          summary: Snapshots have disappeared.
-          description: "{{ $value }} snapshots are not at {{ $labels.target }} any more."
+          summary: Full backups have disappeared.
+          description: "{{ $value }} full backups are missing from {{ $labels.target }}."
           runbook_url: "docs/operations/alerts.md#strongroomfullbackupsmissing"
       - alert: StrongroomIncrementalBackupsMissing
         expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_missing_detected_total{type="incremental"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
         labels: {severity: critical}
         annotations:
-          summary: Shipped changes have disappeared.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} found changes gone from {{ $labels.target }}."
+          summary: Incremental backups have disappeared.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} found incremental backups missing from {{ $labels.target }}."
           runbook_url: "docs/operations/alerts.md#strongroomincrementalbackupsmissing"
       - alert: StrongroomRestoreTestErrors
         expr: sum by (cluster, cluster_id, member, target, reason) (increase(strongroom_restore_test_failures_total{reason!="bad"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 3
         labels: {severity: warning}
         annotations:
-          summary: Restore drills cannot run.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} cannot drill snapshots of {{ $labels.target }}: {{ $labels.reason }}."
+          summary: Restore tests cannot run.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} cannot test the backups at {{ $labels.target }}: {{ $labels.reason }}."
           runbook_url: "docs/operations/alerts.md#strongroomrestoretesterrors"
       - alert: StrongroomRestoreTestOverdue
         expr: time() - max by (cluster, cluster_id, target) (strongroom_restore_test_last_success_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 86400
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: No restore was proven for a day.
-          description: "No snapshot of {{ $labels.cluster }} at {{ $labels.target }} was restored by a drill for a day."
+          summary: No restore test has succeeded for a day.
+          description: "No backup of {{ $labels.cluster }} at {{ $labels.target }} has passed a restore test for a day."
           runbook_url: "docs/operations/alerts.md#strongroomrestoretestoverdue"
       - alert: StrongroomFullBackupsUntested
         expr: max by (cluster, cluster_id, target) (strongroom_backup_full_untested * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 10
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: Many snapshots are unproven.
-          description: "{{ $value }} snapshots of {{ $labels.cluster }} at {{ $labels.target }} have not been restored by a drill."
+          summary: Many full backups are untested.
+          description: "{{ $value }} full backups of {{ $labels.cluster }} at {{ $labels.target }} have not passed a restore test."
           runbook_url: "docs/operations/alerts.md#strongroomfullbackupsuntested"
       - alert: StrongroomRestoreTestSlow
         expr: max by (cluster, cluster_id, target) (strongroom_restore_test_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 3600
         labels: {severity: warning}
         annotations:
-          summary: A restore is slow.
-          description: "Restoring a snapshot of {{ $labels.cluster }} at {{ $labels.target }} takes {{ $value | humanizeDuration }}."
+          summary: Restore tests are slow.
+          description: "Restoring a backup of {{ $labels.cluster }} from {{ $labels.target }} takes {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomrestoretestslow"
   - name: strongroom-nodes
     rules:
@@ -176,15 +175,15 @@ groups:
         expr: increase(strongroom_log_lines_dropped_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         labels: {severity: warning}
         annotations:
-          summary: Log lines are dropped.
-          description: "Nobody reads the log of {{ $labels.member }} of {{ $labels.cluster }}: lines are dropped."
+          summary: Log lines are being dropped.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} drops log lines because its standard error is not being read."
           runbook_url: "docs/operations/alerts.md#strongroomloglinesdropped"
       - alert: StrongroomRaftLogConflict
         expr: increase(strongroom_raft_log_conflicts_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         labels: {severity: critical}
         annotations:
           summary: Members disagree about a committed entry.
-          description: "A member had a committed entry otherwise than {{ $labels.member }} of {{ $labels.cluster }}: its log says which."
+          description: "{{ $labels.member }} of {{ $labels.cluster }} has a committed entry that conflicts with another member's. Its log names that member."
           runbook_url: "docs/operations/alerts.md#strongroomraftlogconflict"
       # These three counters can rise before the first scrape after a start.
       - alert: StrongroomRollbackDetected
@@ -192,13 +191,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A data directory was rolled back.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} started with less than it had acknowledged."
+          description: "{{ $labels.member }} of {{ $labels.cluster }} started without data that it had acknowledged."
           runbook_url: "docs/operations/alerts.md#strongroomrollbackdetected"
       - alert: StrongroomRollbackCheckTimedOut
         expr: (strongroom_rollback_check_timeouts_total > 0 and (increase(strongroom_rollback_check_timeouts_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: warning}
         annotations:
-          summary: A member started without hearing from all voters.
+          summary: The rollback check timed out.
           description: "{{ $labels.member }} of {{ $labels.cluster }} skipped an unreachable voter. If its disk was rolled back, acknowledged writes can be lost."
           runbook_url: "docs/operations/alerts.md#strongroomrollbackchecktimedout"
       - alert: StrongroomRollbackCheckConflict
@@ -212,24 +211,24 @@ groups:
         expr: strongroom_raft_log_stall_seconds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 10
         labels: {severity: critical}
         annotations:
-          summary: A disk does not answer.
-          description: "The disk of {{ $labels.member }} of {{ $labels.cluster }} has not answered for {{ $value | humanizeDuration }}."
+          summary: A disk is stalled.
+          description: "A disk write on {{ $labels.member }} of {{ $labels.cluster }} has been pending for {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomdiskstalled"
       - alert: StrongroomAuditPolicyIncomplete
         expr: strongroom_audit_policy_incomplete * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: The audit records less than is configured.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} serves calls that its configuration wants recorded, and they are not."
+          summary: The audit log records less than is configured.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} serves calls that are not audited, although its configuration requires it."
           runbook_url: "docs/operations/alerts.md#strongroomauditpolicyincomplete"
       - alert: StrongroomAuditDisabled
         expr: (max_over_time(strongroom_audit_enabled[1d]) - strongroom_audit_enabled) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: The audit was switched off.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} kept an audit log within the last day, and keeps none now."
+          summary: Auditing was disabled.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} had auditing enabled within the last day, and no longer does."
           runbook_url: "docs/operations/alerts.md#strongroomauditdisabled"
       - alert: StrongroomErasureBurst
         expr: max by (cluster, cluster_id) (increase(strongroom_erasure_requests_total[1h]) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 10
@@ -251,7 +250,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An erasure is not complete.
-          description: "{{ $labels.cluster }} has had open erasures for a day."
+          description: "{{ $labels.cluster }} has had pending erasures for a day."
           runbook_url: "docs/operations/alerts.md#strongroomerasurepending"
       - alert: StrongroomErasureBlocked
         expr: max by (cluster, cluster_id) (strongroom_erasure_blocked_targets * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
@@ -266,16 +265,16 @@ groups:
         for: 1d
         labels: {severity: warning}
         annotations:
-          summary: A key should have changed.
-          description: "The {{ $labels.kind }} key of {{ $labels.member }} of {{ $labels.cluster }} is too old, or its change has not ended for a day."
+          summary: A key rotation is overdue.
+          description: "The {{ $labels.kind }} key of {{ $labels.member }} of {{ $labels.cluster }} is too old, or its rotation has been running for a day."
           runbook_url: "docs/operations/alerts.md#strongroomkeyoverdue"
       - alert: StrongroomScrubOverdue
         expr: (time() - strongroom_scrub_completed_timestamp_seconds) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
-        for: 2d # a new node has so long for its first pass
+        for: 2d # time for a new node to complete its first scrub
         labels: {severity: warning}
         annotations:
-          summary: Data has not been checked.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} has not checked all of its data for a week, or never."
+          summary: The scrub is overdue.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} has not completed a scrub for a week, or ever."
           runbook_url: "docs/operations/alerts.md#strongroomscruboverdue"
       - alert: StrongroomCertificateExpiring
         expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 30 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
@@ -326,30 +325,30 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: A node may not start again.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} lacks a valid file or master key that its next start needs."
+          summary: A node may fail to restart.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} is missing a valid file or master key that it needs at startup."
           runbook_url: "docs/operations/alerts.md#strongroomrestartcheckfailed"
       - alert: StrongroomClockJumped
         expr: strongroom_clock_jumped * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: warning}
         annotations:
-          summary: A node does not trust its wall clock.
+          summary: A node's wall clock has jumped.
           description: "The clock of {{ $labels.member }} of {{ $labels.cluster }} jumped by over an hour, or the node was down that long."
           runbook_url: "docs/operations/alerts.md#strongroomclockjumped"
       - alert: StrongroomReloadRejected
         expr: strongroom_reload_rejected * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: warning}
         annotations:
-          summary: A node has refused its new configuration.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} runs with the old one."
+          summary: A node rejected its new configuration.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} is still using its previous configuration."
           runbook_url: "docs/operations/alerts.md#strongroomreloadrejected"
       - alert: StrongroomConnectionFlood
         expr: sum by (cluster, cluster_id, member) (rate(strongroom_client_handshakes_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 50
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The client port is flooded.
-          description: "{{ $value }} connections a second without a certificate reach {{ $labels.member }} of {{ $labels.cluster }}."
+          summary: The client port is being flooded.
+          description: "{{ $value }} connections per second fail their handshake on {{ $labels.member }} of {{ $labels.cluster }}."
           runbook_url: "docs/operations/alerts.md#strongroomconnectionflood"
       - alert: StrongroomSlowSyncs
         expr: histogram_quantile(0.99, rate(strongroom_raft_log_fsync_duration_seconds_bucket[2m])) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.25
@@ -357,7 +356,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Disk syncs are slow.
-          description: "One sync in a hundred takes {{ $labels.member }} of {{ $labels.cluster }} {{ $value | humanizeDuration }} or more."
+          description: "The 99th percentile of Raft log syncs on {{ $labels.member }} of {{ $labels.cluster }} is {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomslowsyncs"
       - alert: StrongroomDiskFull
         expr: strongroom_has_space * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 0
@@ -365,7 +364,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A disk is full.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} refuses puts."
+          description: "{{ $labels.member }} of {{ $labels.cluster }} rejects puts."
           runbook_url: "docs/operations/alerts.md#strongroomdiskfull"
       - alert: StrongroomDiskFilling
         expr: strongroom_disk_free_bytes / strongroom_disk_size_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 0.15
@@ -395,7 +394,7 @@ groups:
         expr: increase(strongroom_compactions_denied_total[20m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         labels: {severity: warning}
         annotations:
-          summary: A client may not compact.
+          summary: A compaction was denied.
           description: "{{ $labels.member }} of {{ $labels.cluster }} denied a compaction, so the history grows."
           runbook_url: "docs/operations/alerts.md#strongroomcompactiondenied"
       - alert: StrongroomAuditBudget
@@ -411,6 +410,6 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: File descriptors are short.
+          summary: A node is running out of file descriptors.
           description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its file descriptors."
           runbook_url: "docs/operations/alerts.md#strongroomfiledescriptorslow"

@@ -27,28 +27,28 @@ local plot(title, unit, expr, by='member') = panel('timeseries', title, unit, { 
 
 local stats = [
   stat('Leaders', 'none', 'sum(%s)' % gauge('is_leader'), 'red', 1, 'green'),
-  stat('Zones that may be lost', 'none', 'max(%s)' % gauge('cluster_zones_survivable'), 'red', 1, 'green'),
+  stat('Zone failures tolerated', 'none', 'max(%s)' % gauge('cluster_zones_survivable'), 'red', 1, 'green'),
   stat('Alarms', 'none', 'sum(max by (alarm) (%s))' % gauge('cluster_alarms'), 'green', 1, 'red'),
-  stat('Since the last snapshot', 's', 'time() - min(%s)' % ofLeader('backup_last_success_timestamp_seconds{type="full"}'), 'green', 36000, 'red'),
-  stat('Since a proven restore', 's', 'time() - min(%s)' % ofLeader('restore_test_last_success_timestamp_seconds'), 'green', 86400, 'red'),
-  stat('Certificates: days left', 'none', '(min(%s) - time()) / 86400' % gauge('certificate_expiration_timestamp_seconds'), 'red', 0.25, 'green'),
+  stat('Since last full backup', 's', 'time() - min(%s)' % ofLeader('backup_last_success_timestamp_seconds{type="full"}'), 'green', 36000, 'red'),
+  stat('Since last restore test', 's', 'time() - min(%s)' % ofLeader('restore_test_last_success_timestamp_seconds'), 'green', 86400, 'red'),
+  stat('Days to certificate expiry', 'none', '(min(%s) - time()) / 86400' % gauge('certificate_expiration_timestamp_seconds'), 'red', 0.25, 'green'),
 ];
 local plots = [
   plot('Puts', 'ops', rate('puts_total')),
-  plot('Calls by result', 'ops', 'sum by (code) (%s)' % rate('grpc_calls_total'), 'code'),
-  plot('Commits, p99', 's', p99('commit_duration')),
-  plot('Disk syncs, p99', 's', p99('raft_log_fsync_duration')),
-  plot('Round trips to peers, p99', 's', p99('peer_round_trip')),
-  plot('Lag in entries', 'short', 'max by (member) (%s)' % ofLeader('member_lag_entries')),
-  plot('Who leads', 'none', gauge('is_leader')),
-  plot('Database', 'bytes', gauge('db_size_bytes')),
-  plot('Free disk', 'bytes', gauge('disk_free_bytes')),
-  plot('Not shipped yet', 's', 'max by (target) (%s)' % gauge('backup_lag_seconds'), 'target'),
+  plot('Calls by status code', 'ops', 'sum by (code) (%s)' % rate('grpc_calls_total'), 'code'),
+  plot('Commit latency, p99', 's', p99('commit_duration')),
+  plot('Raft log fsync latency, p99', 's', p99('raft_log_fsync_duration')),
+  plot('Peer round-trip time, p99', 's', p99('peer_round_trip')),
+  plot('Replication lag, entries', 'short', 'max by (member) (%s)' % ofLeader('member_lag_entries')),
+  plot('Leader', 'none', gauge('is_leader')),
+  plot('Database size', 'bytes', gauge('db_size_bytes')),
+  plot('Free disk space', 'bytes', gauge('disk_free_bytes')),
+  plot('Backup lag', 's', 'max by (target) (%s)' % gauge('backup_lag_seconds'), 'target'),
   plot('Client connections', 'short', gauge('client_connections')),
   plot('Watchers', 'short', gauge('watchers')),
   plot('Failed logins', 'ops', rate('logins_failed_total')),
   plot('CPU cores', 'short', rate('process_cpu_seconds_total')),
-  plot('Memory', 'bytes', gauge('process_resident_memory_bytes')),
+  plot('Resident memory', 'bytes', gauge('process_resident_memory_bytes')),
 ];
 local grid(panels, top, w, h) = std.mapWithIndex(
   function(i, one) one { gridPos: { x: i * w % 24, y: top + std.floor(i * w / 24) * h, w: w, h: h } }, panels

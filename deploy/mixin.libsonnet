@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The alerts and the dashboard as a Prometheus mixin: docs/operations/monitoring.md.
 {
-  // Where your copy of this repository can be read. It goes before each runbook_url.
+  // The base URL of your copy of this repository. It is prepended to each runbook_url.
   _config+:: { strongroomDocsUrl: '' },
 
   local linked(rule) =

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The admin port serves health and metrics over HTTP, for people, probes and Prometheus. It has its
- * own listener and thread (listener.h), so that it answers even when the client port is busy.
+ * Serves health checks, metrics, and the status page over HTTP. The admin port has its own event
+ * loop, so it responds even when the client port is overloaded.
  */
 #ifndef SR_NODE_ADMIN_ADMIN_H
 #define SR_NODE_ADMIN_ADMIN_H
@@ -20,27 +20,26 @@
 
 struct sr_admin;
 
-/* What reloads have done. */
+/* The outcome of configuration reloads. */
 struct sr_admin_reloads {
-    _Atomic(const char *) zone; /* NULL: as at the start */
-    atomic_bool is_rejected;    /* the last one */
-    atomic_uint need_restart;   /* how many settings */
+    _Atomic(const char *) zone; /* NULL: unchanged since startup */
+    atomic_bool is_rejected;    /* the last reload was rejected */
+    atomic_uint need_restart;   /* changed settings that need a restart */
 };
 
 struct sr_admin_options {
     const char *listen;
     const struct sr_tls_files *tls; /* NULL: plain HTTP */
     const char *loopback_listen;    /* also serve plain HTTP at this address; may be NULL */
-    bool unauthenticated_probes; /* /livez and /readyz tell their status code without a certificate
-                                  */
+    bool unauthenticated_probes;    /* /livez and /readyz need no certificate */
     const char *node_name;
     const char *zone;
     const char *cluster_name;
-    const struct sr_admin_reloads *reloads; /* NULL: there are none */
-    const atomic_bool *unsealing;           /* with is_sealed: it may have keys again */
-    bool is_sealed;                         /* then only cluster_id counts of what follows */
-    /* Set while the node waits to bootstrap; then only arg counts of what follows. Appends the
-     * reason to @page. Called on the admin port's thread. */
+    const struct sr_admin_reloads *reloads; /* may be NULL */
+    const atomic_bool *unsealing;           /* with is_sealed: keys may be loaded again */
+    bool is_sealed;                         /* if set, only cluster_id is valid below */
+    /* Appends the reason why the node waits to bootstrap, on the admin port's thread. If it is set,
+     * only arg is valid below. */
     void (*explain_bootstrap)(void *arg, struct sr_buf *page);
     const struct sr_consensus *consensus;
     struct sr_store *store;
@@ -48,15 +47,15 @@ struct sr_admin_options {
     const struct sr_rpc *rpc;
     const struct sr_watch_metrics *watches;
     void (*overview)(void *arg, struct sr_cluster_overview *ret); /* any thread */
-    struct sr_key_list *(*list_keys)(void *arg); /* as sr_rotation_list; may be NULL */
-    /* What this node knows of backups. Any thread. NULL: it makes none. */
+    struct sr_key_list *(*list_keys)(void *arg); /* like sr_rotation_list; may be NULL */
+    /* Reports the backup state, on any thread. NULL if backups are not configured. */
     void (*backup_status)(void *arg, struct sr_backup_scheduler_view *ret);
     void *arg;
     uint64_t cluster_id;
     uint64_t member_id;
     const struct sr_snapshot_sender_metrics *snapshot_sender; /* these two may be NULL */
     const struct sr_snapshot_receiver_metrics *snapshot_receiver;
-    const struct sr_certificates *certificates;  /* to warn before they end; NULL: no warnings */
+    const struct sr_certificates *certificates;  /* for expiry warnings; may be NULL */
     const atomic_bool *is_restart_check_failing; /* may be NULL */
     const atomic_bool *stopping;                 /* once true, readyz fails */
 };
@@ -73,12 +72,12 @@ static inline const char *sr_admin_zone(const struct sr_admin_options *node)
     return zone != NULL ? zone : node->zone;
 }
 
-/* Listen and serve. @options are copied, and what they point to must outlive the admin port, except
- * for tls. SR_NETWORK, and the errors of sr_tls_bundle_load and sr_admin_tls_open. */
+/* Starts serving. Copies @options; everything they point to must outlive the admin port, except for
+ * the struct at tls. Returns SR_NETWORK or an error of sr_tls_bundle_load. */
 int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret,
                    struct sr_err *err);
-/* The port that it listens on. If the options say 0, the system has chosen one. */
+/* Returns the bound port, which the kernel chooses if the options specify 0. */
 unsigned sr_admin_port(const struct sr_admin *admin);
-void sr_admin_stop(struct sr_admin *admin); /* NULL is fine */
+void sr_admin_stop(struct sr_admin *admin); /* accepts NULL */
 
 #endif

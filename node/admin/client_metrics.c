@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The metrics about the client port: connections, calls by method, and logins.
+ * Exports the metrics of the client port: connections, calls by method, and logins.
  */
 #include <stdio.h>
 #include <string.h>
@@ -13,24 +13,25 @@
 #define RPC(kind, member, name, help) SR_FAMILY(kind, struct sr_rpc_metrics, member, name, help)
 
 static const struct sr_family rpc_families[] = {
-    RPC(GAUGE, connections, "client_connections", "Connections open now."),
-    RPC(GAUGE, open_calls, "client_open_calls", "Calls being worked on now."),
-    RPC(GAUGE, arriving_bytes, "client_arriving_bytes", "Request bodies that are arriving."),
-    RPC(GAUGE, served_bytes, "client_served_bytes", "Request bodies that are being served."),
-    RPC(GAUGE, read_bytes, "client_read_bytes", "Request bodies of reads that are being served."),
-    RPC(GAUGE, response_bytes, "client_response_bytes", "Answers gathered, or not taken yet."),
+    RPC(GAUGE, connections, "client_connections", "Open client connections."),
+    RPC(GAUGE, open_calls, "client_open_calls", "Calls in progress."),
+    RPC(GAUGE, arriving_bytes, "client_arriving_bytes",
+        "Bytes of requests that are being received."),
+    RPC(GAUGE, served_bytes, "client_served_bytes", "Bytes of requests that are being served."),
+    RPC(GAUGE, read_bytes, "client_read_bytes", "Bytes of read requests that are being served."),
+    RPC(GAUGE, response_bytes, "client_response_bytes", "Bytes of responses not yet sent."),
     RPC(COUNTER, slow_aborts, "client_slow_aborts_total",
-        "Requests and answers that were ended because they came or went too slowly."),
+        "Calls aborted because the client sent or read too slowly."),
     RPC(COUNTER, accepted, "client_connections_accepted_total", "Connections accepted."),
     RPC(COUNTER, rejected, "client_connections_rejected_total",
-        "Connections refused over client.max_connections."),
+        "Connections rejected by client.max_connections or for lack of file descriptors."),
     RPC(COUNTER, failed_handshakes, "client_handshakes_failed_total",
-        "Connections that ended before TLS and HTTP/2 were up."),
+        "Connections closed before the TLS and HTTP handshakes completed."),
     RPC(COUNTER, received_bytes, "client_received_bytes_total", "Bytes received from clients."),
     RPC(COUNTER, sent_bytes, "client_sent_bytes_total", "Bytes sent to clients."),
 };
 
-/* Spelt as in gRPC's own metrics. */
+/* The names that gRPC uses in its own metrics. */
 static const char *const code_names[SR_RPC_CODES] = {
     "OK",       "Canceled",        "Unknown",          "InvalidArgument",   "DeadlineExceeded",
     "NotFound", "AlreadyExists",   "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
@@ -40,7 +41,7 @@ static const char *const code_names[SR_RPC_CODES] = {
 
 #define CALLS "grpc_calls_total"
 
-/* Leaves out codes that never came, except for OK. */
+/* Omits codes that have not occurred, except OK. */
 static void put_codes(const struct sr_rpc_method_metrics *method, const char *path,
                       struct sr_buf *page)
 {
@@ -68,7 +69,7 @@ static void add_grpc_labels(struct sr_buf *labels, const char *path, bool is_str
     sr_labels_add(labels, "grpc_type", is_stream ? "bidi_stream" : "unary");
 }
 
-/* One of the two families that etcd's alerts and dashboard read: by code, or else their sum. */
+/* Writes a family that etcd's alerts and dashboard use, with one series per code or per method. */
 static void put_grpc_server(const struct sr_rpc_metrics *metrics, const char *name, bool by_code,
                             struct sr_buf *page)
 {
@@ -97,7 +98,7 @@ static void put_grpc_server(const struct sr_rpc_metrics *metrics, const char *na
 
 static const struct sr_family method_families[] = {
     SR_FAMILY(HISTOGRAM, struct sr_rpc_method_metrics, duration, "grpc_call_duration_seconds",
-              "From the whole request to the answer."),
+              "Time from the start of a request to its response."),
 };
 
 static void put_methods(const struct sr_rpc_metrics *metrics, struct sr_buf *page)
@@ -105,7 +106,7 @@ static void put_methods(const struct sr_rpc_metrics *metrics, struct sr_buf *pag
     struct sr_series series[SR_RPC_METHODS_MAX];
     struct sr_buf labels[SR_RPC_METHODS_MAX] = {{0}};
     size_t used = 0;
-    sr_exposition_header(page, CALLS, "Calls answered, by method and code.", SR_FAMILY_COUNTER);
+    sr_exposition_header(page, CALLS, "Completed calls, by method and code.", SR_FAMILY_COUNTER);
     for (size_t i = 0; i < SR_RPC_METHODS_MAX; i++) {
         const struct sr_rpc_method_metrics *method = &metrics->methods[i];
         const char *path = atomic_load_explicit(&method->path, memory_order_acquire);
@@ -143,24 +144,24 @@ void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_families(page, rpc_families, COUNT(rpc_families), &series, 1);
     put_methods(metrics, page);
     sr_exposition_header(page, "grpc_server_started_total",
-                         "Streams started, and unary calls answered.", SR_FAMILY_COUNTER);
+                         "Streaming calls started and unary calls completed.", SR_FAMILY_COUNTER);
     put_grpc_server(metrics, "grpc_server_started_total", false, page);
-    sr_exposition_header(page, "grpc_server_handled_total", "Calls answered, by method and code.",
+    sr_exposition_header(page, "grpc_server_handled_total", "Completed calls, by method and code.",
                          SR_FAMILY_COUNTER);
     put_grpc_server(metrics, "grpc_server_handled_total", true, page);
-    /* It is there from the start, unlike a code of a method: so the first guesses show in a rate.
-     */
+    /* Exported from startup, unlike its series of grpc_calls_total, so that rate() includes the
+     * first failures. */
     const struct sr_rpc_method_metrics *login =
         sr_admin_method(node, "/etcdserverpb.Auth/Authenticate");
     uint64_t failed =
         login == NULL ? 0 : sr_counter_read(&login->by_code[SR_GRPC_INVALID_ARGUMENT]);
     sr_exposition_single(page, "logins_failed_total",
-                         "Logins refused: wrong user or password, or locked.", SR_FAMILY_COUNTER,
-                         (long long)failed);
+                         "Logins rejected for a wrong user or password, or a lockout.",
+                         SR_FAMILY_COUNTER, (long long)failed);
     /* Unlike its series of grpc_calls_total, this exists before the first denial. */
     const struct sr_rpc_method_metrics *compact = sr_admin_method(node, "/etcdserverpb.KV/Compact");
     sr_exposition_single(
-        page, "compactions_denied_total", "Compactions that a client was not permitted.",
+        page, "compactions_denied_total", "Compactions denied for lack of permission.",
         SR_FAMILY_COUNTER,
         compact == NULL ? 0
                         : (long long)sr_counter_read(&compact->by_code[SR_GRPC_PERMISSION_DENIED]));

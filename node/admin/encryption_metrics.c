@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How old the keys are, and how far their change is.
+ * Exports the age and usage of the encryption keys, and the progress of re-encryption.
  */
 #include <stdio.h>
 
@@ -16,12 +16,12 @@ struct numbers {
 
 static const struct sr_family families[] = {
     SR_FAMILY(GAUGE, struct numbers, created_s, "key_created_timestamp_seconds",
-              "Since when the active key is in use; 0: not known."),
+              "Time when the active key took effect; 0 if unknown."),
     SR_FAMILY(
         GAUGE, struct numbers, overdue, "key_overdue",
-        "Whether the active key is older than its limit, or a former data key is still there."),
+        "Whether the active key exceeds its maximum age, or a previous data key is still in use."),
     SR_FAMILY(GAUGE, struct numbers, uses, "key_uses",
-              "Records and log frames, or backups, that the active key has sealed."),
+              "Records and log frames, or backups, encrypted with the active key."),
 };
 
 void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page)
@@ -51,7 +51,7 @@ void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *p
     sr_free(list);
     sr_exposition_families(page, families, sizeof(families) / sizeof(families[0]), series, count);
     sr_exposition_header(page, "key_reencrypt_progress_ratio",
-                         "How much of the state is copied under the active data key.",
+                         "Fraction of the database re-encrypted with the active data key.",
                          SR_FAMILY_GAUGE);
     sr_exposition_real(page, "key_reencrypt_progress_ratio", "", percent / 100.0);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gives numbers of ours the names that dashboards for etcd ask for.
+ * Exports metrics under etcd's names, for existing dashboards and alerts. Metrics of etcd that have
+ * no equivalent are omitted.
  */
 #include "node/admin/metrics_page.h"
 
@@ -17,42 +18,42 @@ static const struct sr_family store_families[] = {
     STORE(COUNTER, deletes, "mvcc_delete_total", "Keys deleted."),
     STORE(COUNTER, txns, "mvcc_txn_total", "Transactions applied."),
     STORE(COUNTER, leases_granted, "debugging_lease_granted_total", "Leases granted."),
-    STORE(COUNTER, leases_revoked, "debugging_lease_revoked_total", "Leases ended by clients."),
-    STORE(COUNTER, leases_expired, "debugging_server_lease_expired_total", "Leases run out."),
+    STORE(COUNTER, leases_revoked, "debugging_lease_revoked_total", "Leases revoked by clients."),
+    STORE(COUNTER, leases_expired, "debugging_server_lease_expired_total", "Leases expired."),
     STORE(GAUGE, database_bytes, "mvcc_db_total_size_in_bytes", "Size of the database file."),
     STORE(GAUGE, in_use_bytes, "mvcc_db_total_size_in_use_in_bytes",
-          "Size of the database file, less what is free inside."),
+          "Size of the database file, excluding free pages."),
     STORE(HISTOGRAM, commit_duration, "disk_backend_commit_duration_seconds",
-          "Committing one database transaction, with its sync."),
+          "Duration of a database commit, including fsync."),
 };
 
 static const struct sr_family consensus_families[] = {
-    CONSENSUS(COUNTER, leader_changes, "server_leader_changes_seen_total",
-              "Changes of leader seen."),
+    CONSENSUS(COUNTER, leader_changes, "server_leader_changes_seen_total", "Leader changes seen."),
     CONSENSUS(COUNTER, proposals_committed, "server_proposals_committed_total",
-              "Commands committed."),
+              "Proposals committed."),
     CONSENSUS(GAUGE, proposals_waiting, "server_proposals_pending",
-              "Commands waiting to be committed."),
+              "Proposals waiting to be committed."),
     CONSENSUS(COUNTER, proposals_failed, "server_proposals_failed_total",
-              "Commands refused, or lost with their leader."),
+              "Proposals rejected or lost in a leader change."),
     CONSENSUS(COUNTER, leases_renewed, "debugging_lease_renewed_total",
               "Leases renewed by this node as the leader."),
     CONSENSUS(COUNTER, read_rounds_failed, "server_read_indexes_failed_total",
-              "Rounds that did not show that this node still leads."),
+              "Read index rounds that failed to confirm leadership."),
 };
 
 static const struct sr_family log_families[] = {
     SR_FAMILY(HISTOGRAM, struct sr_raftlog_metrics, sync_duration,
-              "etcd_disk_wal_fsync_duration_seconds", "Writing and syncing a group of entries."),
+              "etcd_disk_wal_fsync_duration_seconds",
+              "Duration of a Raft log write, including fsync."),
 };
 
 static const struct sr_family watch_families[] = {
     SR_FAMILY(GAUGE, struct sr_watch_metrics, streams, "etcd_debugging_mvcc_watch_stream_total",
-              "Open calls of Watch; each may have many watchers."),
+              "Open watch streams."),
     SR_FAMILY(GAUGE, struct sr_watch_metrics, watchers, "etcd_debugging_mvcc_watcher_total",
-              "Watchers of all calls."),
+              "Watchers on all streams."),
     SR_FAMILY(GAUGE, struct sr_watch_metrics, slow, "etcd_debugging_mvcc_slow_watcher_total",
-              "Watchers that are behind."),
+              "Watchers that are lagging."),
 };
 
 static const struct sr_family client_families[] = {
@@ -78,13 +79,13 @@ void sr_etcd_metrics(const struct sr_admin_options *node, struct sr_buf *page)
         const char *help;
         int64_t value;
     } gauges[] = {
-        {"etcd_server_has_leader", "Whether this node knows a leader.", info.leader != 0},
-        {"etcd_server_is_leader", "Whether this node leads.", info.is_leader},
+        {"etcd_server_has_leader", "Whether this node has a leader.", info.leader != 0},
+        {"etcd_server_is_leader", "Whether this node is the leader.", info.is_leader},
         {"etcd_server_quota_backend_bytes", "Size in use above which puts are rejected.",
          sr_gauge_read(&sr_store_metrics(node->store)->limit_bytes)},
-        {"etcd_debugging_mvcc_current_revision", "Revision of the state.",
+        {"etcd_debugging_mvcc_current_revision", "Current revision.",
          sr_store_revision(node->store)},
-        {"etcd_debugging_mvcc_compact_revision", "Revision compacted to; -1: never.",
+        {"etcd_debugging_mvcc_compact_revision", "Revision of the last compaction; -1 if none.",
          sr_store_compact_revision(node->store)},
     };
     for (size_t i = 0; i < COUNT(gauges); i++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each number is read from its atomic while it is printed. So a page is not a picture of one
- * moment, but no module ever waits for it.
+ * Formats metrics. Each value is read atomically as it is written, so a page is not a consistent
+ * view, but it never blocks another thread.
  */
 #include "node/admin/exposition.h"
 
@@ -13,7 +13,7 @@
 
 #include "base/check.h"
 
-/* etcd's names are whole. */
+/* Standard names get no prefix. */
 static const char *prefix_of(const char *name)
 {
     bool is_standard = strncmp(name, "etcd_", 5) == 0 || strncmp(name, "process_", 8) == 0 ||
@@ -44,7 +44,7 @@ void sr_exposition_header(struct sr_buf *page, const char *name, const char *hel
              name, kinds[kind]);
 }
 
-/* The name of a sample, and its labels if it has any. */
+/* Writes the name and labels of a sample. */
 static void put_name(struct sr_buf *page, const char *name, const char *suffix, const char *labels)
 {
     put_text(page, "%s%s%s", prefix_of(name), name, suffix);
@@ -65,7 +65,7 @@ void sr_exposition_integer(struct sr_buf *page, const char *name, const char *la
 void sr_exposition_real(struct sr_buf *page, const char *name, const char *labels, double value)
 {
     put_name(page, name, "", labels);
-    put_text(page, " %.15g\n", value); /* enough digits for a time since 1970 with milliseconds */
+    put_text(page, " %.15g\n", value); /* enough for a Unix time with milliseconds */
 }
 
 void sr_exposition_single(struct sr_buf *page, const char *name, const char *help,
@@ -75,8 +75,8 @@ void sr_exposition_single(struct sr_buf *page, const char *name, const char *hel
     sr_exposition_integer(page, name, "", value);
 }
 
-/* Prometheus' buckets are cumulative, and the last one is the count. Both come from one pass, so
- * that they agree while other threads go on counting. */
+/* Prometheus buckets are cumulative, and the last one equals the count. Both are computed in one
+ * pass, so that they agree despite concurrent updates. */
 static void put_histogram(struct sr_buf *page, const char *name, const char *labels,
                           const struct sr_histogram *histogram)
 {

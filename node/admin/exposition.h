@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes Prometheus' text format, version 0.0.4. Modules keep their numbers in structs. A table per
- * struct names its members and says where they are, and this prints all of them.
+ * Writes the Prometheus text format, version 0.0.4. Modules keep their metrics in structs; a table
+ * of families gives the name and offset of each field.
  */
 #ifndef SR_NODE_ADMIN_EXPOSITION_H
 #define SR_NODE_ADMIN_EXPOSITION_H
@@ -16,7 +16,7 @@
 enum sr_family_kind { SR_FAMILY_COUNTER, SR_FAMILY_GAUGE, SR_FAMILY_HISTOGRAM };
 
 struct sr_family {
-    const char *name; /* without "strongroom_", which etcd_, process_, grpc_server_ names lack */
+    const char *name; /* "strongroom_" is prepended, except to etcd_, process_, grpc_server_ */
     const char *help;
     enum sr_family_kind kind;
     size_t offset; /* of the struct sr_counter, sr_gauge or sr_histogram */
@@ -29,29 +29,29 @@ struct sr_family {
         .offset = offsetof(type, member)                                                           \
     }
 
-/* One struct that a table describes. */
+/* One instance of the struct that a table describes. */
 struct sr_series {
     const void *object;
-    const char *labels; /* as sr_labels_add makes them; "" for none */
+    const char *labels; /* built by sr_labels_add, or "" */
 };
 
-/* Print every family, with one sample or histogram for each of @series. */
+/* Writes every family, with one sample or histogram for each of @series. */
 void sr_exposition_families(struct sr_buf *page, const struct sr_family *families,
                             size_t family_count, const struct sr_series *series,
                             size_t series_count);
 
-/* Print a family by hand: first its HELP and TYPE, then its samples one by one. */
+/* Write a family without a table: first HELP and TYPE, then each sample. */
 void sr_exposition_header(struct sr_buf *page, const char *name, const char *help,
                           enum sr_family_kind kind);
 void sr_exposition_integer(struct sr_buf *page, const char *name, const char *labels,
                            long long value);
 void sr_exposition_real(struct sr_buf *page, const char *name, const char *labels, double value);
-/* A family with one sample and no labels. */
+/* Writes a family with one sample and no labels. */
 void sr_exposition_single(struct sr_buf *page, const char *name, const char *help,
                           enum sr_family_kind kind, long long value);
 
-/* Append `name="value"` to the text in @labels, and escape @value. The text ends with a 0, which
- * does not count in the buffer's size. */
+/* Appends `name="value"` to @labels, escaping @value. The text is NUL-terminated; the terminator
+ * does not count toward the buffer's size. */
 void sr_labels_add(struct sr_buf *labels, const char *name, const char *value);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * livez and readyz are lists of checks, printed as Kubernetes prints its own. health has etcd's one
- * line of JSON, and etcd's reasons where it has one.
+ * Formats the health checks. /livez and /readyz use the Kubernetes format. /health uses etcd's JSON
+ * format, and etcd's reasons where they exist.
  */
 #include "node/admin/health.h"
 
@@ -24,7 +24,7 @@ struct check {
     const char *failure; /* NULL: passed */
 };
 
-/* Print "ok", or every check that failed. @verbose prints those that passed, too. */
+/* Writes "ok", or each failed check. With @verbose, also lists the checks that passed. */
 static unsigned put_checks(const struct check *checks, size_t count, bool verbose,
                            struct sr_buf *page)
 {
@@ -63,9 +63,9 @@ unsigned sr_health_livez(const struct sr_health *health, bool verbose, struct sr
 static const char *disk_failure(const struct sr_health *health)
 {
     if (health->log_full) {
-        return "the log waits for space, or for descriptors";
+        return "the Raft log is out of disk space or file descriptors";
     }
-    return health->disk_stall_ms >= SR_DISK_STALL_TIMEOUT_MS ? "the disk does not answer" : NULL;
+    return health->disk_stall_ms >= SR_DISK_STALL_TIMEOUT_MS ? "disk write stalled" : NULL;
 }
 
 static void list_ready_checks(const struct sr_health *health, struct check ret[READY_CHECKS])
@@ -75,7 +75,7 @@ static void list_ready_checks(const struct sr_health *health, struct check ret[R
         {"leader", health->has_leader ? NULL : "no leader is known"},
         {"disk", disk_failure(health)},
         {"replica",
-         health->quarantined ? "its state differs from that of the other members" : NULL},
+         health->quarantined ? "quarantined: state has diverged from the other members" : NULL},
         {"serving", health->stopping ? "the node is stopping" : NULL},
     };
     memcpy(ret, checks, sizeof(checks));
@@ -87,7 +87,7 @@ unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct s
     size_t count = READY_CHECKS;
     list_ready_checks(health, checks);
     if (health->is_lagging) {
-        checks[count++] = (struct check){"voter", "it does not vote, or has not caught up"};
+        checks[count++] = (struct check){"voter", "not a voter, or not caught up"};
     }
     return put_checks(checks, count, verbose, page);
 }
@@ -121,7 +121,7 @@ unsigned sr_health_etcd(const struct sr_health *health, sr_health_wants_cb wants
     return put_checks(checks, count, verbose, page);
 }
 
-/* NULL: the node is healthy. */
+/* Returns NULL if the node is healthy. */
 static const char *health_reason(const struct sr_health *health, bool serializable,
                                  bool exclude_no_space)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps copies of counters in a ring. The page tells the differences between neighbours.
+ * Samples counters into a ring buffer, and reports the differences between consecutive samples.
  */
 #include "node/admin/history.h"
 
@@ -36,8 +36,7 @@ void sr_admin_history_tick(struct sr_admin_history *history, const struct sr_adm
     history->ring[history->sample_count++ % SR_ADMIN_SAMPLES] = sample;
 }
 
-/* The 99th percentile in microseconds, interpolated as Prometheus does; null if nothing happened.
- */
+/* Writes the 99th percentile in microseconds, interpolated as in Prometheus, or null. */
 static void put_p99(struct sr_json *json, const char *name, const uint64_t *before,
                     const uint64_t *after)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The last ten minutes of a few metrics, so that the plots of the home page are full when it opens.
- * One thread at a time: that of the admin port.
+ * Keeps ten minutes of a few metrics, so that the plots of the status page have data when it opens.
+ * Used only on the admin port's thread.
  */
 #ifndef SR_NODE_ADMIN_HISTORY_H
 #define SR_NODE_ADMIN_HISTORY_H
@@ -12,7 +12,7 @@
 #define SR_ADMIN_SAMPLE_MS 5000
 #define SR_ADMIN_SAMPLES   120
 
-/* What the node has counted since its start. */
+/* Cumulative counts since startup. */
 struct sr_admin_sample {
     uint64_t at_ms; /* monotonic */
     uint64_t puts;
@@ -20,16 +20,16 @@ struct sr_admin_sample {
     uint64_t syncs[SR_HISTOGRAM_BUCKETS];
 };
 
-/* Begin with {0}. */
+/* Initialize with {0}. */
 struct sr_admin_history {
     struct sr_admin_sample ring[SR_ADMIN_SAMPLES];
     uint64_t sample_count;
 };
 
-/* Take a sample of @node, if one is due at the monotonic time @now_ms. */
+/* Samples @node if a sample is due at the monotonic time @now_ms. */
 void sr_admin_history_tick(struct sr_admin_history *history, const struct sr_admin_options *node,
                            uint64_t now_ms);
-/* GET /history: append a JSON array with an object for each interval, the oldest first. */
+/* Appends GET /history: a JSON array with one object per interval, oldest first. */
 void sr_admin_history_page(const struct sr_admin_history *history, uint64_t now_ms,
                            struct sr_buf *page);
 

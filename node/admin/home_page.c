@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The build turns home.html into bytes. The policy names its script and its style by their hashes.
+ * Embeds home.html. The Content-Security-Policy identifies its script and style by their hashes.
  */
 #include "node/admin/home_page.h"
 

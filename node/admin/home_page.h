@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * GET /: the page for people. It is the same on all nodes; its script asks for the facts.
+ * Serves GET /, the status page for browsers. The page is static; its script fetches the data.
  */
 #ifndef SR_NODE_ADMIN_HOME_PAGE_H
 #define SR_NODE_ADMIN_HOME_PAGE_H
@@ -9,10 +9,9 @@
 
 #define SR_HOME_POLICY_BYTES 384
 
-/* Append home.html to @page. Any thread. */
+/* Appends home.html to @page. Any thread. */
 void sr_home_page(struct sr_buf *page);
-/* Write the Content-Security-Policy that allows the page's own script and style, and nothing else.
- * Any thread. */
+/* Writes a Content-Security-Policy that allows only the page's own script and style. Any thread. */
 void sr_home_policy(char ret[SR_HOME_POLICY_BYTES]);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The metrics about the members, the alarms and the snapshots between members. Each metric of the
- * members is a column of one table, with a row for each member.
+ * Exports metrics about members, alarms, and Raft snapshot transfers.
  */
 #include <stdio.h>
 
@@ -19,24 +18,24 @@
     SR_FAMILY(kind, struct sr_snapshot_receiver_metrics, member, name, help)
 
 static const struct sr_family sender_families[] = {
-    SENDER(GAUGE, sending, "snapshot_sends_in_progress", "Images being sent to other members now."),
-    SENDER(COUNTER, sent_bytes, "snapshot_sent_bytes_total", "Bytes of images sent."),
-    SENDER(COUNTER, snapshots_sent, "snapshot_sends_total", "Images sent whole."),
-    SENDER(COUNTER, failures, "snapshot_send_failures_total", "Images that were not sent whole."),
+    SENDER(GAUGE, sending, "snapshot_sends_in_progress", "Snapshots being sent."),
+    SENDER(COUNTER, sent_bytes, "snapshot_sent_bytes_total", "Snapshot bytes sent."),
+    SENDER(COUNTER, snapshots_sent, "snapshot_sends_total", "Snapshots sent successfully."),
+    SENDER(COUNTER, failures, "snapshot_send_failures_total", "Failed snapshot sends."),
 };
 
 static const struct sr_family receiver_families[] = {
     RECEIVER(GAUGE, receiving, "snapshot_receive_in_progress",
-             "Whether this node is fetching an image."),
+             "Whether this node is receiving a snapshot."),
     RECEIVER(GAUGE, progress_bytes, "snapshot_receive_progress_bytes",
-             "Bytes that are here of the image that this node is fetching."),
+             "Bytes received of the current snapshot."),
     RECEIVER(GAUGE, size_bytes, "snapshot_receive_size_bytes",
-             "About how many bytes that image has; 0: it fetches none."),
-    RECEIVER(COUNTER, received_bytes, "snapshot_received_bytes_total", "Bytes of images fetched."),
+             "Estimated size of the snapshot being received; 0 if none."),
+    RECEIVER(COUNTER, received_bytes, "snapshot_received_bytes_total", "Snapshot bytes received."),
     RECEIVER(COUNTER, snapshots_received, "snapshot_receives_total",
-             "Images fetched and verified."),
+             "Snapshots received and verified."),
     RECEIVER(COUNTER, failures, "snapshot_receive_failures_total",
-             "Attempts to fetch an image that failed."),
+             "Failed attempts to receive a snapshot."),
 };
 
 enum column { UP, CAUGHT_UP, ROLLED_BACK, LAG, SNAPSHOT_BYTES, SNAPSHOT_TOTAL };
@@ -86,7 +85,7 @@ static void put_column(const struct sr_admin_members *view, const char *name, co
 static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
 {
     const Strongroom__Membership *membership = view->membership;
-    sr_exposition_header(page, "alarm", "1 for each alarm that is raised.", SR_FAMILY_GAUGE);
+    sr_exposition_header(page, "alarm", "1 for each active alarm.", SR_FAMILY_GAUGE);
     for (size_t i = 0; membership != NULL && i < membership->n_alarms; i++) {
         struct sr_buf labels = {0};
         char id[17];
@@ -112,18 +111,16 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
 {
     struct sr_admin_members view;
     sr_admin_members_get(node, &view);
-    put_column(&view, "member_up", "Whether the leader can talk to this member.", UP, page);
+    put_column(&view, "member_up", "Whether the leader can reach this member.", UP, page);
     put_column(&view, "member_caught_up", "Whether this member has caught up.", CAUGHT_UP, page);
     put_column(&view, "member_rolled_back",
-               "Whether this member has less than it once had: it has no vote yet.", ROLLED_BACK,
-               page);
-    put_column(&view, "member_lag_entries", "Entries of the leader's log that this member lacks.",
+               "Whether this member was rolled back and cannot vote yet.", ROLLED_BACK, page);
+    put_column(&view, "member_lag_entries", "Log entries by which this member lags the leader.",
                LAG, page);
     put_column(&view, "member_snapshot_progress_bytes",
-               "Bytes that this member has of the image that it is fetching.", SNAPSHOT_BYTES,
-               page);
+               "Bytes that this member has received of a snapshot.", SNAPSHOT_BYTES, page);
     put_column(&view, "member_snapshot_size_bytes",
-               "About how many bytes that image has; 0: it fetches none.", SNAPSHOT_TOTAL, page);
+               "Estimated size of the snapshot being received; 0 if none.", SNAPSHOT_TOTAL, page);
     put_alarms(&view, page);
     put_one(page, sender_families, COUNT(sender_families), node->snapshot_sender);
     put_one(page, receiver_families, COUNT(receiver_families), node->snapshot_receiver);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Joins two sources: the cluster record says who the members are, and the leader's last message how
- * far they are. Either may be missing.
+ * Combines the membership with the replication progress that the leader last reported. Either may
+ * be unavailable.
  */
 #include "node/admin/members_view.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What this node knows of the members, for /status and /metrics: read once, so that all parts of a
- * page agree. For node/admin only.
+ * Reads the state of the members once per page, so that all sections of /status or /metrics agree.
+ * Internal to node/admin.
  */
 #ifndef SR_NODE_ADMIN_MEMBERS_VIEW_H
 #define SR_NODE_ADMIN_MEMBERS_VIEW_H
@@ -13,30 +13,30 @@
 
 struct sr_admin_members {
     struct sr_consensus_info info;
-    Strongroom__Membership *membership; /* NULL: it could not be read */
+    Strongroom__Membership *membership; /* NULL if it could not be read */
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t progress_count;
-    uint64_t progress_age_ms; /* UINT64_MAX: nothing is known */
+    uint64_t progress_age_ms; /* UINT64_MAX: no report yet */
     bool has_zones;           /* whether zones_survivable is known */
-    int zones_survivable;     /* -1: there is no majority even now */
+    int zones_survivable;     /* -1: quorum is already lost */
 };
 
-/* Read it. Free it with sr_admin_members_free. */
+/* Fills @ret, which the caller frees with sr_admin_members_free. */
 void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_members *ret);
 void sr_admin_members_free(struct sr_admin_members *view);
-/* How far @member is. NULL: the leader has not told. */
+/* Returns the progress of @member, or NULL if the leader has not reported it. */
 const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members *view,
                                                    uint64_t member);
-/* "none", "learner" or "voter"; "unknown" if @progress is NULL. */
+/* Returns "none", "learner", or "voter"; "unknown" if @progress is NULL. */
 const char *sr_admin_role_name(const struct sr_member_progress *progress);
 
-/* Whether the leader has lately told that this node votes and has caught up. */
+/* Whether the leader recently reported this node as a caught-up voter. */
 bool sr_admin_is_current_voter(const struct sr_admin_options *node);
 
-/* The facts for the pages of probes. @err keeps the text of a failure of the store, to which the
- * result points. */
+/* Collects the input of the health checks. The result points into @err for the store's error
+ * message. */
 struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_err *err);
-/* Append a line to @page for each certificate that expires soon. */
+/* Appends a line to @page for each certificate that expires soon. */
 void sr_admin_certificate_warnings(const struct sr_admin_options *node, struct sr_buf *page);
 
 #endif

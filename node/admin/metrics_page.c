@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gives the metrics their names. Each module keeps its numbers in a struct, and has a table here
- * that names them.
+ * Assembles /metrics. Each module keeps its metrics in a struct; the tables here name the fields.
  */
 #include "node/admin/metrics_page.h"
 
@@ -37,7 +36,7 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
     sr_labels_add(&labels, "cluster_id", cluster_id);
     sr_labels_add(&labels, "member", node->node_name);
     sr_labels_add(&labels, "zone", sr_admin_zone(node));
-    sr_exposition_header(page, "node_info", "Always 1; the labels say which node this is.",
+    sr_exposition_header(page, "node_info", "Always 1; the labels identify this node.",
                          SR_FAMILY_GAUGE);
     sr_exposition_integer(page, "node_info", (const char *)labels.data, 1);
     sr_buf_close(&labels);
@@ -46,21 +45,21 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_single(page, "bootstrap_pending",
                          "1 while this node has an empty data directory and is in no cluster.",
                          SR_FAMILY_GAUGE, node->explain_bootstrap != NULL);
-    sr_exposition_single(page, "reload_rejected", "1 if the last reload was refused.",
+    sr_exposition_single(page, "reload_rejected", "1 if the last reload was rejected.",
                          SR_FAMILY_GAUGE, node->reloads != NULL && node->reloads->is_rejected);
     sr_exposition_single(page, "reload_needs_restart",
-                         "Settings of the last reload that wait for a restart.", SR_FAMILY_GAUGE,
-                         node->reloads == NULL ? 0 : node->reloads->need_restart);
+                         "Reloaded settings that take effect only after a restart.",
+                         SR_FAMILY_GAUGE, node->reloads == NULL ? 0 : node->reloads->need_restart);
     sr_exposition_single(page, "restart_check_failed",
                          "1 while a file or key that the next start needs is unavailable.",
                          SR_FAMILY_GAUGE,
                          node->is_restart_check_failing != NULL && *node->is_restart_check_failing);
     struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
     sr_exposition_single(page, "clock_jumped",
-                         "1 while the wall clock is over an hour from what elapsed time allows.",
+                         "1 while the wall clock disagrees with elapsed time by over an hour.",
                          SR_FAMILY_GAUGE, now.earliest_ms != now.latest_ms);
     sr_exposition_single(page, "log_lines_dropped_total",
-                         "Lines of this node's own log that nobody read in time.",
+                         "Log lines dropped because standard error was not read in time.",
                          SR_FAMILY_COUNTER, (long long)sr_log_dropped());
 }
 
@@ -69,8 +68,8 @@ static void put_validity(struct sr_buf *page, const char *name,
                          bool is_lifetime)
 {
     sr_exposition_header(page, name,
-                         is_lifetime ? "Period of validity of a certificate or revocation list."
-                                     : "When a certificate or revocation list expires, since 1970.",
+                         is_lifetime ? "Validity period of a certificate or revocation list."
+                                     : "Expiration time of a certificate or revocation list.",
                          SR_FAMILY_GAUGE);
     for (size_t i = 0; i < count; i++) {
         struct sr_buf labels = {0};
@@ -102,35 +101,36 @@ static void put_certificates(const struct sr_admin_options *node, struct sr_buf 
     SR_FAMILY(kind, struct sr_consensus_metrics, member, name, help)
 
 static const struct sr_family consensus_families[] = {
-    CONSENSUS(COUNTER, leader_changes, "leader_changes_total", "Changes of leader seen."),
-    CONSENSUS(GAUGE, proposals_waiting, "proposals_pending", "Commands waiting to be committed."),
-    CONSENSUS(COUNTER, proposals_committed, "proposals_committed_total", "Commands committed."),
+    CONSENSUS(COUNTER, leader_changes, "leader_changes_total", "Leader changes seen."),
+    CONSENSUS(GAUGE, proposals_waiting, "proposals_pending", "Proposals waiting to be committed."),
+    CONSENSUS(COUNTER, proposals_committed, "proposals_committed_total", "Proposals committed."),
     CONSENSUS(COUNTER, proposals_failed, "proposals_failed_total",
-              "Commands refused, or lost with their leader."),
+              "Proposals rejected or lost in a leader change."),
     CONSENSUS(COUNTER, read_rounds, "read_rounds_total",
-              "Rounds that asked a majority whether we still lead, each for many reads."),
+              "Read index rounds; each confirms leadership for a batch of reads."),
     CONSENSUS(COUNTER, leases_renewed, "leases_renewed_total",
               "Leases that this node has renewed as leader."),
     CONSENSUS(COUNTER, read_rounds_failed, "read_rounds_failed_total",
-              "Rounds that did not show that we still lead."),
+              "Read index rounds that failed to confirm leadership."),
     CONSENSUS(COUNTER, followers_beyond_log, "followers_beyond_log_total",
-              "Followers found to need more log than there is: they need an image."),
-    CONSENSUS(COUNTER, log_holds_aborted, "snapshot_log_holds_aborted_total",
-              "How often too much log was kept for such a follower: it starts over."),
+              "Followers that needed a snapshot because the log was truncated."),
+    CONSENSUS(
+        COUNTER, log_holds_aborted, "snapshot_log_holds_aborted_total",
+        "Times that too much log was retained for a follower, which then needs a new snapshot."),
     CONSENSUS(COUNTER, log_conflicts, "raft_log_conflicts_total",
-              "Committed entries that another member had otherwise: see the log of this node."),
+              "Conflicts with another member about a committed entry; see this node's log."),
     CONSENSUS(COUNTER, membership_changes, "membership_changes_total",
-              "Changes of the Raft configuration that this node made as leader."),
+              "Raft configuration changes made by this node as leader."),
     CONSENSUS(COUNTER, rollbacks_detected, "rollbacks_detected_total",
-              "How often this node was found to have less than it once had: see decision 0025."),
+              "Data directory rollbacks detected on this node (decision 0025)."),
     CONSENSUS(COUNTER, rollback_timeouts, "rollback_check_timeouts_total",
               "Times that the rollback check at startup timed out and skipped a voter."),
     CONSENSUS(COUNTER, rollback_conflicts, "rollback_check_conflicts_total",
               "Skipped voters that returned with log entries that the cluster discards."),
     CONSENSUS(COUNTER, rejected_messages, "peer_rejected_messages_total",
-              "Messages of peers that broke a rule of the protocol."),
+              "Peer messages rejected for violating the protocol."),
     CONSENSUS(HISTOGRAM, commit_duration, "commit_duration_seconds",
-              "From proposing an entry to applying it, on the leader."),
+              "Time from proposing an entry to applying it, on the leader."),
 };
 
 static void put_consensus(const struct sr_admin_options *node, struct sr_buf *page)
@@ -142,16 +142,17 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
         const char *help;
         uint64_t value;
     } gauges[] = {
-        {"has_leader", "Whether this node knows a leader.", info.leader != 0},
-        {"is_leader", "Whether this node leads.", info.is_leader},
+        {"has_leader", "Whether this node has a leader.", info.leader != 0},
+        {"is_leader", "Whether this node is the leader.", info.is_leader},
         {"startup_unverified",
          "Whether the rollback check at startup still restricts this node's vote.",
          info.is_unverified},
         {"term", "Current Raft term.", info.term},
-        {"last_index", "Last index in the log.", info.last_index},
+        {"last_index", "Last index in the Raft log.", info.last_index},
         {"commit_index", "Last index known to be committed.", info.commit_index},
         {"applied_index", "Last index applied to the state.", info.applied_index},
-        {"raft_log_stall_seconds", "For how long the disk has owed an answer to a write.",
+        {"raft_log_stall_seconds",
+         "How long the pending Raft log write has been waiting for the disk.",
          info.disk_stall_ms / 1000},
     };
     for (size_t i = 0; i < COUNT(gauges); i++) {
@@ -167,17 +168,17 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
 #define LOG(kind, member, name, help) SR_FAMILY(kind, struct sr_raftlog_metrics, member, name, help)
 
 static const struct sr_family log_families[] = {
-    LOG(COUNTER, bytes_written, "raft_log_written_bytes_total", "Bytes written to the log."),
-    LOG(COUNTER, syncs, "raft_log_syncs_total", "Syncs of the log, each for a group of entries."),
+    LOG(COUNTER, bytes_written, "raft_log_written_bytes_total", "Bytes written to the Raft log."),
+    LOG(COUNTER, syncs, "raft_log_syncs_total", "Raft log syncs; each covers a batch of entries."),
     LOG(HISTOGRAM, sync_duration, "raft_log_fsync_duration_seconds",
-        "Writing and syncing a group of entries."),
+        "Duration of a Raft log write, including fsync."),
 };
 
 static void put_log(const struct sr_admin_options *node, struct sr_buf *page)
 {
     put_one(page, log_families, COUNT(log_families), sr_raftlog_metrics(node->log));
-    sr_exposition_single(page, "raft_log_disk_bytes", "Disk that the log takes.", SR_FAMILY_GAUGE,
-                         (long long)sr_raftlog_disk_bytes(node->log));
+    sr_exposition_single(page, "raft_log_disk_bytes", "Disk space used by the Raft log.",
+                         SR_FAMILY_GAUGE, (long long)sr_raftlog_disk_bytes(node->log));
 }
 
 /* ---- The store ---- */
@@ -189,69 +190,67 @@ static const struct sr_family store_families[] = {
     STORE(COUNTER, deletes, "deletes_total", "Keys deleted."),
     STORE(COUNTER, txns, "txns_total", "Transactions applied."),
     STORE(COUNTER, leases_granted, "leases_granted_total", "Leases granted."),
-    STORE(COUNTER, leases_revoked, "leases_revoked_total", "Leases that clients have ended."),
-    STORE(COUNTER, leases_expired, "leases_expired_total", "Leases that have run out."),
+    STORE(COUNTER, leases_revoked, "leases_revoked_total", "Leases revoked by clients."),
+    STORE(COUNTER, leases_expired, "leases_expired_total", "Leases expired."),
     STORE(GAUGE, subjects, "subjects", "Subjects that have a key."),
-    STORE(GAUGE, subjects_bytes, "subject_keys_bytes", "Memory that their keys take."),
-    STORE(COUNTER, erasure_requests, "erasure_requests_total", "Erasures that were requested."),
+    STORE(GAUGE, subjects_bytes, "subject_keys_bytes", "Memory used by subject keys."),
+    STORE(COUNTER, erasure_requests, "erasure_requests_total", "Erasures requested."),
     STORE(GAUGE, hidden_subjects, "hidden_subjects",
           "Subjects whose erasure is in its grace period."),
     STORE(GAUGE, erasures_pending, "erasures_pending", "Erasures that are not complete."),
     STORE(GAUGE, erasure_problems, "erasure_blocked_targets",
           "Targets where keys cannot be destroyed."),
     STORE(COUNTER, subject_decrypt_failures, "subject_decrypt_failures_total",
-          "Reads of a value that no key opens, though its subject was not erased."),
+          "Values that failed to decrypt although their subject was not erased."),
     STORE(COUNTER, prefetch_lookups, "db_prefetch_lookups_total",
-          "Searches in the database that were done while their entry went to the disks."),
+          "Database lookups prefetched while their entry was being replicated."),
     STORE(COUNTER, apply_skipped, "apply_skipped_total",
-          "What the log held and was no command: it had no effect."),
-    STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Applying one log entry."),
+          "Log entries skipped because they held no valid command."),
+    STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Time to apply one log entry."),
     STORE(HISTOGRAM, flush_duration, "db_flush_duration_seconds",
-          "One transaction of the flush thread, with its commit."),
+          "Duration of a flush transaction, including its commit."),
     STORE(HISTOGRAM, commit_duration, "db_commit_duration_seconds",
-          "Committing one database transaction, with its sync."),
-    STORE(COUNTER, flushed_entries, "db_flushed_entries_total", "Versions written to disk."),
-    STORE(COUNTER, scrub_bytes, "scrub_read_bytes_total", "Bytes that the scrub has checked."),
+          "Duration of a database commit, including fsync."),
+    STORE(COUNTER, flushed_entries, "db_flushed_entries_total", "Key versions flushed to disk."),
+    STORE(COUNTER, scrub_bytes, "scrub_read_bytes_total", "Bytes checked by the scrub."),
     STORE(GAUGE, scrub_completed_s, "scrub_completed_timestamp_seconds",
-          "When the scrub last ended a pass without finding damage; 0: never."),
-    STORE(GAUGE, disk_free_bytes, "disk_free_bytes", "Free space on the disk of the database."),
-    STORE(GAUGE, disk_size_bytes, "disk_size_bytes", "Size of the disk of the database."),
+          "Time of the last scrub that completed without finding corruption; 0 if none."),
+    STORE(GAUGE, disk_free_bytes, "disk_free_bytes", "Free space on the data disk."),
+    STORE(GAUGE, disk_size_bytes, "disk_size_bytes", "Size of the data disk."),
     STORE(GAUGE, database_bytes, "db_size_bytes", "Size of the database file."),
     STORE(GAUGE, in_use_bytes, "db_in_use_bytes",
-          "Size of the database file, less what is free inside."),
+          "Size of the database file, excluding free pages."),
     STORE(GAUGE, limit_bytes, "db_limit_bytes",
           "Size in use above which puts are rejected, because of the disk or the quota."),
-    STORE(GAUGE, keys, "db_index_entries",
-          "Index entries in the database, all versions of all keys."),
-    STORE(GAUGE, memtable_entries, "memtable_entries", "Versions in memory, not yet flushed."),
-    STORE(GAUGE, memtable_bytes, "memtable_bytes",
-          "Memory of the versions that are not yet flushed."),
+    STORE(GAUGE, keys, "db_index_entries", "Index entries, one per version of each key."),
+    STORE(GAUGE, memtable_entries, "memtable_entries", "Key versions not yet flushed."),
+    STORE(GAUGE, memtable_bytes, "memtable_bytes", "Memory used by key versions not yet flushed."),
     STORE(GAUGE, unindexed_entries, "db_unindexed_entries",
-          "Versions in the database that its index does not have yet."),
+          "Key versions in the database that are not yet indexed."),
     STORE(GAUGE, audit_enabled, "audit_enabled", "Whether the cluster keeps an audit log."),
     STORE(GAUGE, audit_policy_incomplete, "audit_policy_incomplete",
-          "Whether the audit records less than this node's configuration asks for."),
-    STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last entry of the audit log."),
+          "Whether the audit policy in effect covers less than this node's configuration."),
+    STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last audit log entry."),
     STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
     STORE(GAUGE, audit_budget_bytes, "audit_budget_bytes",
           "Size of the audit log above which audited reads are throttled."),
-    STORE(GAUGE, open_views, "open_read_views", "Read views open now."),
+    STORE(GAUGE, open_views, "open_read_views", "Open read views."),
 };
 
 static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
 {
     const struct sr_store *store = node->store;
-    sr_exposition_single(page, "revision", "Revision of the state.", SR_FAMILY_GAUGE,
+    sr_exposition_single(page, "revision", "Current revision.", SR_FAMILY_GAUGE,
                          sr_store_revision(store));
-    sr_exposition_single(page, "compact_revision", "Revision compacted to; -1: never.",
+    sr_exposition_single(page, "compact_revision", "Revision of the last compaction; -1 if none.",
                          SR_FAMILY_GAUGE, sr_store_compact_revision(store));
-    sr_exposition_single(page, "durable_index", "Last index that the database has on disk.",
+    sr_exposition_single(page, "durable_index", "Last index that is durable in the database.",
                          SR_FAMILY_GAUGE, (long long)sr_store_durable_index(store));
-    sr_exposition_single(page, "leases", "Leases that there are.", SR_FAMILY_GAUGE,
+    sr_exposition_single(page, "leases", "Current number of leases.", SR_FAMILY_GAUGE,
                          (long long)sr_lease_count(store));
-    sr_exposition_single(page, "has_space", "Whether the disk has room for puts.", SR_FAMILY_GAUGE,
-                         sr_store_has_space(store));
-    sr_exposition_single(page, "store_failed", "Whether the store has failed and serves no more.",
+    sr_exposition_single(page, "has_space", "Whether there is enough space to accept puts.",
+                         SR_FAMILY_GAUGE, sr_store_has_space(store));
+    sr_exposition_single(page, "store_failed", "Whether the store has failed and stopped serving.",
                          SR_FAMILY_GAUGE, sr_store_failure(store, NULL) != SR_OK);
     sr_exposition_header(page, "scrub_progress_ratio", "Progress of the current scrub; 1 if idle.",
                          SR_FAMILY_GAUGE);
@@ -265,14 +264,14 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
 #define WATCH(kind, member, name, help) SR_FAMILY(kind, struct sr_watch_metrics, member, name, help)
 
 static const struct sr_family watch_families[] = {
-    WATCH(GAUGE, streams, "watch_streams", "Open calls of Watch; each may have many watchers."),
-    WATCH(GAUGE, watchers, "watchers", "Watchers of all calls."),
+    WATCH(GAUGE, streams, "watch_streams", "Open watch streams."),
+    WATCH(GAUGE, watchers, "watchers", "Watchers on all streams."),
     WATCH(GAUGE, slow, "watchers_slow",
-          "Watchers that read older events, or wait for their client to take messages."),
+          "Watchers that are catching up or blocked by a slow client."),
     WATCH(COUNTER, events, "watch_events_total", "Events sent to watchers."),
-    WATCH(COUNTER, messages, "watch_messages_total", "Messages with these events."),
+    WATCH(COUNTER, messages, "watch_messages_total", "Watch responses sent with events."),
     WATCH(COUNTER, canceled, "watchers_canceled_total",
-          "Watchers cancelled by the node, mostly as a compaction removed what they wanted."),
+          "Watchers canceled by the node, usually because their revision was compacted."),
 };
 
 /* ---- The cluster ---- */
@@ -281,41 +280,41 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
 {
     struct sr_cluster_overview overview;
     node->overview(node->arg, &overview);
-    sr_exposition_single(page, "cluster_epoch", "Changes of the cluster record; 0: none yet.",
-                         SR_FAMILY_GAUGE, (long long)overview.epoch);
+    sr_exposition_single(page, "cluster_epoch", "Number of membership updates.", SR_FAMILY_GAUGE,
+                         (long long)overview.epoch);
     sr_exposition_single(page, "cluster_feature_level",
-                         "Lowest feature level of the members; 0: not all were seen.",
+                         "Lowest feature level of the members; 0 until all have reported.",
                          SR_FAMILY_GAUGE, overview.feature_level);
-    sr_exposition_single(page, "cluster_members", "Members in the cluster record.", SR_FAMILY_GAUGE,
+    sr_exposition_single(page, "cluster_members", "Members of the cluster.", SR_FAMILY_GAUGE,
                          (long long)overview.members);
-    sr_exposition_single(page, "cluster_voters", "Voters, as the leader last told.",
+    sr_exposition_single(page, "cluster_voters", "Voters, as last reported by the leader.",
                          SR_FAMILY_GAUGE, (long long)overview.voters);
     sr_exposition_single(page, "cluster_healthy_voters", "Voters that are up and caught up.",
                          SR_FAMILY_GAUGE, (long long)overview.healthy_voters);
     sr_exposition_single(
         page, "cluster_zones_survivable",
-        "Zones that may be lost, whichever they are; -1: no majority, or not known.",
+        "Zone failures that the cluster can tolerate; -1 if unknown or quorum is lost.",
         SR_FAMILY_GAUGE, overview.zones_survivable);
-    sr_exposition_header(page, "cluster_alarms", "Alarms in the cluster record.", SR_FAMILY_GAUGE);
+    sr_exposition_header(page, "cluster_alarms", "Active alarms, by type.", SR_FAMILY_GAUGE);
     sr_exposition_integer(page, "cluster_alarms", "alarm=\"NOSPACE\"",
                           (long long)overview.alarms_no_space);
     sr_exposition_integer(page, "cluster_alarms", "alarm=\"CORRUPT\"",
                           (long long)overview.alarms_corrupt);
     sr_exposition_single(page, "quarantined",
-                         "Whether this node does not serve, since its state was found to differ.",
+                         "Whether this node stopped serving because its state diverged.",
                          SR_FAMILY_GAUGE, overview.quarantined);
     sr_exposition_single(page, "consistency_check_passed_total",
-                         "Replica checks that this node led and found all equal.",
+                         "Consistency checks led by this node in which all members agreed.",
                          SR_FAMILY_COUNTER, (long long)overview.controller.checks);
     sr_exposition_single(page, "consistency_check_mismatches_total",
-                         "Members found to differ, by checks that this node led.",
+                         "Diverged members found by consistency checks that this node led.",
                          SR_FAMILY_COUNTER, (long long)overview.controller.diverged);
     sr_exposition_single(page, "consistency_check_inconclusive_total",
-                         "Checks with a difference and no majority.", SR_FAMILY_COUNTER,
+                         "Consistency checks with a mismatch but no majority.", SR_FAMILY_COUNTER,
                          (long long)overview.controller.inconclusive);
     sr_exposition_single(page, "leader_transfers_total",
-                         "Leadership handed to a preferred zone by this node.", SR_FAMILY_COUNTER,
-                         (long long)overview.controller.transfers);
+                         "Leadership transfers from this node to a preferred zone.",
+                         SR_FAMILY_COUNTER, (long long)overview.controller.transfers);
 }
 
 /* ---- Peers ---- */
@@ -323,16 +322,16 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
 #define PEER(kind, member, name, help) SR_FAMILY(kind, struct sr_peer_metrics, member, name, help)
 
 static const struct sr_family peer_families[] = {
-    PEER(GAUGE, up, "peer_up", "Whether we can send to this member."),
+    PEER(GAUGE, up, "peer_up", "Whether this node can send to the member."),
     PEER(GAUGE, feature_level, "peer_feature_level",
-         "Feature level that this member spoke of last; 0: not yet heard."),
+         "Feature level that this member last reported; 0 if none."),
     PEER(COUNTER, sent_bytes, "peer_sent_bytes_total", "Bytes sent to this member."),
     PEER(COUNTER, received_bytes, "peer_received_bytes_total", "Bytes received from this member."),
     PEER(COUNTER, dropped_messages, "peer_dropped_messages_total",
-         "Messages dropped: link down or its queue full. Raft sends again."),
+         "Messages dropped because the connection was down or its queue was full."),
     PEER(COUNTER, rejected_links, "peer_rejected_links_total",
-         "Links refused, by either side, for what the certificate or the hello said."),
-    PEER(HISTOGRAM, round_trip, "peer_round_trip_seconds", "Round trip to this member."),
+         "Connections rejected by either side because of a certificate or hello message."),
+    PEER(HISTOGRAM, round_trip, "peer_round_trip_seconds", "Round-trip time to this member."),
 };
 
 static const struct sr_family etcd_peer_families[] = {
@@ -340,7 +339,7 @@ static const struct sr_family etcd_peer_families[] = {
     PEER(COUNTER, received_bytes, "etcd_network_peer_received_bytes_total",
          "Bytes received from this member."),
     PEER(HISTOGRAM, round_trip, "etcd_network_peer_round_trip_time_seconds",
-         "Round trip to this member."),
+         "Round-trip time to this member."),
 };
 
 static void put_peers(const struct sr_admin_options *node, struct sr_buf *page)

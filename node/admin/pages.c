@@ -34,8 +34,7 @@ static const struct route *find_route(const struct route *routes, const char *pa
     return routes->path == NULL ? NULL : routes;
 }
 
-/* Whether @query has the parameter @wanted, "name" or "name=value". A name alone matches any value.
- */
+/* Whether @query contains @wanted, "name" or "name=value". A bare name matches any value. */
 static bool has_parameter(const char *query, const char *wanted)
 {
     size_t size = strlen(wanted);
@@ -68,7 +67,7 @@ static void make_health(const struct sr_admin_options *node, struct sr_rpc_page 
                                     has_parameter(page->query, "exclude=NOSPACE"), &page->body);
 }
 
-/* /readyz has all checks, /livez has one, and a path below them names one. */
+/* /readyz runs all checks, /livez runs one, and a subpath selects one by name. */
 static bool wants_check(const void *arg, const char *check)
 {
     const struct sr_rpc_page *page = arg;

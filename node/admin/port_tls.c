@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the bundles that a configuration names.
+ * Loads the TLS bundles that a configuration specifies.
  */
 #include "node/admin/port_tls.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the kernel knows of this process, under the names that Prometheus' client libraries use. It
- * comes from /proc and getrusage. What cannot be read is left out.
+ * Exports process metrics from /proc and getrusage, under the names that the Prometheus client
+ * libraries use. Metrics that cannot be read are omitted.
  */
 #include <dirent.h>
 #include <stdio.h>
@@ -14,8 +14,8 @@
 #include "node/admin/exposition.h"
 #include "node/admin/metrics_page.h"
 
-/* Fields of /proc/self/stat, see proc(5). They are counted from behind the process's name, since
- * that may contain blanks and brackets. */
+/* Fields of /proc/self/stat (proc(5)), counted from after the process name, which may contain
+ * spaces and parentheses. */
 enum { STAT_THREADS = 17, STAT_START = 19, STAT_RSS = 21, STAT_FIELDS = 22 };
 
 static size_t read_stat(long long fields[STAT_FIELDS])
@@ -53,7 +53,7 @@ static long long count_open_files(void)
     if (dir == NULL) {
         return -1;
     }
-    long long count = -1; /* do not count the one that opendir uses */
+    long long count = -1; /* exclude the descriptor of opendir */
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
         count += entry->d_name[0] != '.';
     }
@@ -78,8 +78,8 @@ static void put_cpu(struct sr_buf *page)
                        seconds(usage.ru_utime) + seconds(usage.ru_stime));
 }
 
-/* When the process started, in seconds since 1970. The kernel counts from boot. The wall clock may
- * have been set since then, so both clocks are read now. */
+/* Returns the start of the process as a Unix time. The kernel counts from boot, and the wall clock
+ * may have been set since then, so both clocks are read now. */
 static double start_time(long long ticks_after_boot)
 {
     struct timespec wall;
@@ -98,11 +98,11 @@ static void put_stat(struct sr_buf *page)
     if (read_stat(fields) != STAT_FIELDS) {
         return;
     }
-    sr_exposition_single(page, "process_resident_memory_bytes", "Memory in RAM.", SR_FAMILY_GAUGE,
-                         fields[STAT_RSS] * sysconf(_SC_PAGESIZE));
+    sr_exposition_single(page, "process_resident_memory_bytes", "Resident memory size.",
+                         SR_FAMILY_GAUGE, fields[STAT_RSS] * sysconf(_SC_PAGESIZE));
     sr_exposition_single(page, "process_threads", "Threads.", SR_FAMILY_GAUGE,
                          fields[STAT_THREADS]);
-    sr_exposition_header(page, "process_start_time_seconds", "When it started, since 1970.",
+    sr_exposition_header(page, "process_start_time_seconds", "Start time of the process.",
                          SR_FAMILY_GAUGE);
     sr_exposition_integer(page, "process_start_time_seconds", "",
                           (long long)start_time(fields[STAT_START]));
@@ -114,7 +114,7 @@ static void put_files(struct sr_buf *page)
     sr_exposition_single(page, "process_open_fds", "Open file descriptors.", SR_FAMILY_GAUGE,
                          count_open_files());
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        sr_exposition_single(page, "process_max_fds", "File descriptors that may be open.",
+        sr_exposition_single(page, "process_max_fds", "Limit on open file descriptors.",
                              SR_FAMILY_GAUGE, (long long)limit.rlim_cur);
     }
 }

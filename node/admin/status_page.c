@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * GET /status: one JSON object. Ids are texts in hexadecimal, as in logs, since many programs round
- * large numbers. What is not known is null.
+ * Builds /status as one JSON object. IDs are hexadecimal strings, as in logs, because many JSON
+ * parsers round large numbers. Unknown values are null.
  */
 #include "node/admin/status_page.h"
 #include "base/clock.h"
@@ -93,7 +93,7 @@ static void put_alarms(struct sr_json *json, const struct sr_admin_members *view
     sr_json_end(json, ']');
 }
 
-/* The snapshot that this node is fetching. */
+/* Writes the progress of the snapshot that this node is receiving. */
 static void put_fetching(struct sr_json *json, const struct sr_admin_options *node)
 {
     const struct sr_snapshot_receiver_metrics *receiver = node->snapshot_receiver;

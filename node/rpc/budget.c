@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How much memory the requests and answers of all connections may hold, and who gives way when it
- * is too much.
+ * Bounds the memory that requests, responses, and open calls use across all connections.
  *
- * Large requests wait. A message that fits into a stream's first window comes at once. A larger one
- * gets the rest of its window only when its connection has room for it, so nobody is refused for
- * sending many at once. When too much is arriving on all connections together, each connection may
- * send one large message at a time.
+ * Large requests are delayed, not rejected. A message that fits a stream's initial window arrives
+ * immediately; a larger one gets the rest of its window when its connection has capacity. Under
+ * global memory pressure, each connection may send one large message at a time.
  *
- * Slow clients give way. A request must always come at a minimum rate that any line reaches; an
- * answer must be taken at that rate only while others need the memory. The rate is measured over
- * the whole message, so a short pause does no harm. While too much is held, it doubles each second
- * up to a bound. So the slowest are ended first, and a client on a good line never is.
+ * Slow clients are aborted. A request must always arrive at a minimum rate that any link achieves;
+ * a response must be read at that rate only under memory pressure. The rate is averaged over the
+ * entire message, so a short pause is harmless. While the pressure lasts, the required rate doubles
+ * each second up to a limit, so the slowest clients are aborted first and fast ones never.
  */
 #include "base/check.h"
 #include "base/clock.h"
@@ -20,14 +18,14 @@
 #include "proto/budgets.h"
 
 #define SECOND_NS UINT64_C(1000000000)
-/* Messages up to this size never wait for others to be served. Their number is bounded anyway. */
+/* Messages up to this size are dispatched without waiting. Their number is bounded anyway. */
 #define FREE_BYTES ((size_t)4096)
 /* Messages up to this size are never rejected for lack of memory. */
 #define TINY_BYTES ((size_t)1024)
-/* How long a body may take before its rate is measured; less when others need the memory. */
+/* Grace periods before the rate of a body is checked, normally and under memory pressure. */
 #define BODY_GRACE_NS     (30 * SECOND_NS)
 #define PRESSURE_GRACE_NS (5 * SECOND_NS)
-/* Whoever reaches this rate, in bytes a second, is never ended. */
+/* A client that reaches this rate, in bytes per second, is never aborted. */
 #define PRESSURE_RATE_MAX (16 * SR_BODY_RATE_MIN)
 
 static struct sr_rpc_metrics *metrics_of(const struct rpc_call *call)
@@ -40,7 +38,7 @@ static size_t held(const struct sr_gauge *gauge)
     return (size_t)sr_gauge_read(gauge);
 }
 
-/* ---- The windows of large messages ---- */
+/* ---- Flow control for large messages ---- */
 
 static bool is_large(const struct rpc_call *call)
 {
@@ -55,7 +53,7 @@ static bool has_space(const struct rpc_call *call)
     return connection->large_bytes == 0 || connection->large_bytes + call->body_expected <= allowed;
 }
 
-/* Open the rest of the window of @call, so that its client can send all of the message. */
+/* Opens the rest of the window of @call, so that the client can send the entire message. */
 static void admit_body(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
@@ -88,7 +86,7 @@ void rpc_budget_admit(struct rpc_connection *connection)
     for (struct rpc_call *call = connection->first_call;
          call != NULL && connection->unadmitted_count > 0; call = call->next) {
         if (call->unadmitted && !has_space(call)) {
-            return; /* the oldest first, or smaller ones could keep it waiting for ever */
+            return; /* admit in order, or smaller messages could starve this one */
         }
         if (call->unadmitted) {
             call->unadmitted = false;
@@ -98,7 +96,7 @@ void rpc_budget_admit(struct rpc_connection *connection)
     }
 }
 
-/* ---- Counting ---- */
+/* ---- Accounting ---- */
 
 void rpc_budget_arrived(struct rpc_call *call, size_t size)
 {
@@ -106,9 +104,9 @@ void rpc_budget_arrived(struct rpc_call *call, size_t size)
     sr_gauge_add(&metrics_of(call)->arriving_bytes, (int64_t)size);
 }
 
-/* Flow control cannot hold back the first window of a stream, or one large message on each
- * connection. So there is a hard limit above the budget. Unauthenticated clients stop at half of
- * the budget, before others have to wait or to send faster. */
+/* Flow control cannot limit a stream's initial window or the one large message per connection, so
+ * there is a hard limit above the budget. Unauthenticated clients stop at half of the budget,
+ * before other clients are affected. */
 bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
 {
     bool is_arriving =
@@ -122,8 +120,7 @@ bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
 bool rpc_budget_can_dispatch(const struct rpc_call *call)
 {
     const struct rpc_loop *loop = call->connection->loop;
-    /* A compressed message can grow to the largest size. Unpacking takes time, that of JSON, too.
-     */
+    /* A compressed message can expand to the maximum size. Decoding it, or JSON, takes time. */
     bool is_compressed = call->prefix[0] == 1;
     bool needs_decoding = is_compressed || call->json != NULL;
     size_t size = is_compressed ? loop->rpc->message_bytes_max : call->body.size;
@@ -199,8 +196,8 @@ void rpc_budget_set_response(struct rpc_call *call, size_t size)
     call->response_bytes = size;
 }
 
-/* The larger an answer has become, the more of the memory it may use. So the answers that began
- * last give up, and those that are almost complete go on. */
+/* A response may use more of the budget the larger it already is, so that new responses back off
+ * and nearly complete ones finish. */
 bool rpc_call_reserve(struct sr_call *public_call, size_t size)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
@@ -218,14 +215,14 @@ bool rpc_budget_responses_full(const struct rpc_loop *loop)
     return held(&loop->rpc->metrics.response_bytes) > sr_budget(SR_BUDGET_RESPONSES);
 }
 
-/* ---- Who is too slow ---- */
+/* ---- Slow clients ---- */
 
 static bool is_slower(uint64_t bytes, uint64_t elapsed_ns, uint64_t grace_ns, uint64_t rate)
 {
     return elapsed_ns > grace_ns && bytes < (elapsed_ns - grace_ns) / 1000000 * rate / 1000;
 }
 
-/* Set the rate that everybody has to reach: none, or a higher one with each second of need. */
+/* Updates the required rate: none without pressure, and doubling each second under pressure. */
 static void set_rate(struct rpc_pressure *pressure, bool needed, uint64_t now_ns)
 {
     if (!needed) {
@@ -245,8 +242,8 @@ void rpc_budget_update_pressure(struct rpc_loop *loop, uint64_t now_ns)
              now_ns);
 }
 
-/* Many bodies can share one line, so normally all that the connection brings counts for each of
- * them. When others need the memory, each body has to reach the rate by itself. */
+/* Bodies share a connection, so normally all bytes received on it count for each body. Under memory
+ * pressure, each body must reach the rate on its own. */
 static bool is_body_too_slow(const struct rpc_call *call, uint64_t now_ns)
 {
     uint64_t elapsed_ns = now_ns - call->transfer_started_ns;
@@ -284,7 +281,7 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
                                                      : 0;
     if (head_ns != 0 && now_ns - head_ns > SR_HEAD_TIMEOUT_MS * UINT64_C(1000000)) {
         rpc_loop_log_client(connection->loop, "connection closed", address,
-                            "the head of a request did not come in time");
+                            "timed out waiting for request headers");
         rpc_connection_close(connection, true);
         return;
     }
@@ -297,11 +294,11 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
         } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_timed_out(call, now_ns)) {
             sr_count(&metrics_of(call)->slow_aborts, 1);
             rpc_call_reject(call, SR_GRPC_UNAVAILABLE,
-                            "strongroom: the request came too slowly: it had no effect");
+                            "strongroom: request sent too slowly; it had no effect");
         } else if (is_response_too_slow(call, now_ns)) {
             sr_count(&metrics_of(call)->slow_aborts, 1);
             rpc_loop_log_client(connection->loop, "connection closed", address,
-                                "others need the memory of its answers, which it hardly takes");
+                                "client reads responses too slowly under memory pressure");
             rpc_connection_close(connection, true);
             return;
         }
@@ -318,12 +315,12 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
  * stop at an eighth of the budget, so that they cannot lock out the others; beyond that, each of
  * their connections can still log in. */
 
-/* The state of a call in nghttp2, here, and in the service, without its headers. */
+/* Memory per call in nghttp2, this module, and the service, excluding headers. */
 #define CALL_BYTES ((size_t)3 * 1024)
-/* Every connection may have this many calls, whatever the others hold. */
+/* Every connection may have this many calls, regardless of the budget. */
 #define CALLS_GUARANTEED 16
-/* The same before a login, in bytes: headers could make 16 calls on each such connection exceed the
- * budget of a small node. */
+/* The guarantee before a login, in bytes: with large headers, 16 calls on each such connection
+ * could exceed the budget of a small node. */
 #define UNAUTHENTICATED_BYTES_GUARANTEED ((size_t)16 * 1024)
 
 static bool fits_budget(const struct rpc_call *call, size_t size, bool is_stream)
@@ -359,7 +356,7 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
             "strongroom: too many open calls: close some, or share one stream among watches",
             false);
     } else {
-        /* An error in JSON has a body, which a client could keep here by flow control. */
+        /* A JSON error has a body, which the client could hold in memory through flow control. */
         rpc_response_reset(call, NGHTTP2_REFUSED_STREAM, SR_GRPC_RESOURCE_EXHAUSTED);
     }
     return false;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The life of a call. A loop keeps calls that are over, with their buffers, and uses them again. So
- * a steady load of small requests allocates no memory.
+ * Allocates and frees calls. Each loop reuses finished calls and their buffers, so a steady load of
+ * small requests allocates no memory.
  */
 #include <stdio.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #include "node/rpc/web.h"
 
 #define FREE_CALLS_MAX 1024
-/* A buffer that is larger than this is freed, not kept. */
+/* Larger buffers are freed rather than reused. */
 #define KEPT_BUFFER_BYTES_MAX ((size_t)16 * 1024)
 
 static void recycle_buf(struct sr_buf *buf)

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A call as a service sees it: a path, a message, who asks, and ways to answer. What carries it is
- * behind a table of operations: gRPC over HTTP/2 (response.c) is one.
+ * Defines a call as a service sees it: a path, a message, the caller's identity, and the ways to
+ * respond. The transport is hidden behind a table of operations.
  *
- * All of it is for the loop that owns the call's connection.
+ * Use a call only on the loop that owns its connection.
  */
 #ifndef SR_NODE_RPC_CALL_H
 #define SR_NODE_RPC_CALL_H
@@ -32,11 +32,11 @@ struct sr_call_operations {
 struct sr_call {
     const struct sr_call_operations *operations;
     const char *path; /* "/etcdserverpb.KV/Put" */
-    /* Of the one request, and valid until the call is answered. Of a call that sends several
-     * messages: the one that is handed over now, and valid until the handler returns. */
+    /* The request, valid until the response is sent. For a streaming request: the current message,
+     * valid until the handler returns. */
     struct sr_bytes message;
     const char *actor;    /* the identity in the client's certificate */
-    const char *token;    /* metadata token or authorization, a secret; "" when there is none */
+    const char *token;    /* secret, from the metadata token or authorization; or "" */
     uint64_t started_ns;  /* monotonic */
     uint64_t deadline_ns; /* monotonic; UINT64_MAX when the client set none */
     bool has_leader;      /* metadata hasleader: true */
@@ -45,38 +45,37 @@ struct sr_call {
     bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
     uint8_t request_id[16];
     uint8_t request_tag[16];
-    struct sr_bytes client; /* size u8 and serial number of its certificate, then its address */
+    struct sr_bytes client; /* serial number length (u8), certificate serial number, address */
     bool is_anonymous;      /* the client presented no certificate, and actor is "" */
-    /* If is_anonymous: the service sets it after a valid password or token. Until then, the
-     * connection has only a guest's slot (node/net/handshakes.h). */
+    /* If is_anonymous, the service sets this after a valid password or token. Until then, the
+     * connection counts as a pending handshake (node/net/handshakes.h). */
     bool *has_logged_in;
-    bool is_secret; /* set by the service: the request has a password, and its memory is wiped */
-    void *state;    /* the service's own; NULL at first */
-    void *stream;   /* likewise, for calls with several messages */
+    bool is_secret; /* set by the service: the request contains a password and is wiped */
+    void *state;    /* owned by the service; initially NULL */
+    void *stream;   /* likewise, for streaming calls */
 
-    /* The service's own, for its audit. It hears of an error before the client does. */
+    /* Set by the service for auditing. Called before an error is sent to the client. */
     void (*on_fail)(void *arg, const struct sr_call *call, enum sr_grpc_code code,
                     const char *text);
     void *on_fail_arg;
     bool is_recorded;
 };
 
-/* ---- Ends: exactly one of them, unless on_cancel came ---- */
+/* ---- Completion: call exactly one of these, unless on_cancel was called ---- */
 
-/* Answer OK with one message, the only one; @message is copied or taken over (it is empty
- * afterwards). */
+/* Responds with OK and a single message. Copies or takes over @message, leaving it empty. */
 static inline void sr_call_reply(struct sr_call *call, struct sr_buf *message)
 {
     call->operations->reply(call, message);
 }
 
-/* End a stream of messages, of which there may have been none, with OK. */
+/* Completes a response stream, which may be empty, with OK. */
 static inline void sr_call_end(struct sr_call *call)
 {
     call->operations->end(call);
 }
 
-/* Answer with an error, or end a stream with one. @text is percent-encoded as needed. */
+/* Completes the call or stream with an error. @text is percent-encoded as needed. */
 static inline void sr_call_fail(struct sr_call *call, enum sr_grpc_code code, const char *text)
 {
     if (call->on_fail != NULL) {
@@ -93,41 +92,40 @@ static inline void sr_call_fail_api(struct sr_call *call, enum sr_api_error erro
                  sr_api_error_text(error));
 }
 
-/* ---- Meanwhile ---- */
+/* ---- While the call is open ---- */
 
-/* Send @message as one of a stream, and go on. False: more than SR_STREAM_BYTES_WAITING_MAX of the
- * stream wait for the client to take them, or all answers together are too many. Then @message
- * stays the caller's; try again when on_kick comes (rpc.h), or a little later. Otherwise it is
- * copied, and empty afterwards. */
+/* Sends one message of a response stream, leaving @message empty. Returns false and leaves it
+ * unchanged if more than SR_STREAM_BYTES_WAITING_MAX would be queued or the response budget is
+ * exhausted; retry in on_wake (rpc.h) or a little later. */
 static inline bool sr_call_send(struct sr_call *call, struct sr_buf *message)
 {
     return call->operations->send(call, message);
 }
 
-/* Whether sr_call_send would take a message now, however large it is. If not, on_kick comes as
- * after sr_call_send. To be asked before work is done for a message. */
+/* Whether sr_call_send would accept a message of any size now. If not, on_wake follows as after a
+ * failed send. Check this before building a message. */
 static inline bool sr_call_has_space(struct sr_call *call)
 {
     return call->operations->has_space(call);
 }
 
-/* @call is a read, and may take long: its message counts apart from those of writes, which do not
- * wait for it. False when reads hold too much already: the call is to be refused. */
+/* Marks @call as a read, which may take long: its request is accounted separately, so that writes
+ * do not wait for it. Returns false if the read budget is exhausted; then reject the call. */
 static inline bool sr_call_read(struct sr_call *call)
 {
     return call->operations->read(call);
 }
 
-/* What the service has gathered for the answer of @call so far: it counts as an answer that waits.
- * False when all answers together would take more than SR_BUDGET_RESPONSES: then give it up, and
- * try again a little later. To be asked for answers that may be large, 64 KiB and more. */
+/* Accounts for the @size bytes of the response built so far. Returns false if that exceeds
+ * SR_BUDGET_RESPONSES; then discard it and retry later. Use it for responses that may reach 64
+ * KiB. */
 static inline bool sr_call_reserve(struct sr_call *call, size_t size)
 {
     return call->operations->reserve(call, size);
 }
 
-/* The service can take a message again that it has refused (struct sr_rpc_handler, on_message).
- * Messages may come before this returns. Not to be called while a message is handed over. */
+/* Resumes delivery after on_message returned false (rpc.h). Messages may be delivered before this
+ * returns. Must not be called during a delivery. */
 static inline void sr_call_resume(struct sr_call *call)
 {
     call->operations->resume(call);

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One client connection: a TLS stream below, an nghttp2 session above. A client of HTTP/1.1 has
- * http1.c in between.
+ * Connects a stream to an nghttp2 session. For HTTP/1.1 clients, http1.c translates in between.
  *
- * Two kinds of clients do not take their answers. Neither may make memory grow:
- *
- *   it does not read its socket     we fetch no more frames from nghttp2, and after a while we stop
- *                                   reading what the client sends
- *   it keeps its HTTP/2 windows     we must go on reading, because the window updates come that
- * way; shut                            its new calls wait instead (request.c, READY)
+ * Memory stays bounded when a client does not consume its responses:
+ * - If it does not read its socket, no more frames are fetched from nghttp2, and eventually its
+ *   input is no longer read.
+ * - If it keeps its HTTP/2 windows closed, reading must continue, because window updates arrive
+ *   that way. Its new calls wait in READY instead (request.c).
  */
 #include <stdio.h>
 #include <string.h>
@@ -20,14 +18,13 @@
 #include "node/rpc/http1.h"
 #include "node/rpc/internal.h"
 
-/* Frames are fetched while less than this waits in the stream. */
+/* Frames are fetched while fewer bytes than this are queued in the stream. */
 #define PRODUCE_BYTES ((size_t)256 * 1024)
-/* What a client may send while its socket takes nothing. */
+/* How much a client may send while it reads nothing. */
 #define UNREAD_BYTES_MAX ((size_t)256 * 1024)
-/* After this time without a byte from the client, a ping asks whether it is still there. After
- * twice this time it is taken for gone. */
+/* A client that is silent for this long is pinged, and after twice this long disconnected. */
 #define KEEPALIVE_NS (60ULL * 1000000000ULL)
-/* How long to wait for the answer to the ping behind the notice of a drain. */
+/* How long to wait for the acknowledgment of the ping that follows a shutdown notice. */
 #define DRAIN_NOTICE_NS (1000ULL * 1000000ULL)
 /* On the admin port: the time to read a response and to send the next request. */
 #define ADMIN_REQUEST_NS (10ULL * 1000000000ULL)
@@ -91,16 +88,16 @@ void rpc_connection_close(struct rpc_connection *connection, bool abort)
     sr_stream_close(connection->stream, abort);
 }
 
-/* ---- Coming and going ---- */
+/* ---- Admission ---- */
 
 void rpc_connection_reject(struct rpc_connection *connection, const char *reason)
 {
-    rpc_loop_log_client(connection->loop, "connection refused",
+    rpc_loop_log_client(connection->loop, "connection rejected",
                         sr_stream_peer_address(connection->stream), reason);
     rpc_connection_close(connection, true);
 }
 
-/* The client has presented a certificate or logged in. False: there is no slot for it. */
+/* Admits a client that has presented a certificate or logged in. Returns false if over a limit. */
 static bool admit_connection(struct rpc_connection *connection)
 {
     sr_check(!connection->admitted);
@@ -136,7 +133,7 @@ static void add_pending_handshake(struct rpc_connection *connection, uv_os_sock_
     struct sr_handshake *evicted = sr_handshakes_add(handshakes, &connection->handshake);
     if (evicted != NULL) {
         rpc_connection_reject(sr_container(evicted, struct rpc_connection, handshake),
-                              "too many without a certificate at once");
+                              "too many unauthenticated connections");
     }
 }
 
@@ -175,7 +172,7 @@ static ssize_t feed_session(struct rpc_connection *connection, const uint8_t *da
  * @data it consumed. Once the protocol is known, starts the session and passes them on. */
 static size_t detect_protocol(struct rpc_connection *connection, const uint8_t *data, size_t size)
 {
-    static const char preface[] = "PRI "; /* no method of HTTP/1.1 */
+    static const char preface[] = "PRI "; /* not an HTTP/1.1 method */
     size_t used = 0;
     bool is_http2 = true;
     while (is_http2 && connection->first_size < strlen(preface) && used < size) {
@@ -196,7 +193,7 @@ static bool is_finished(const struct rpc_connection *connection)
             !nghttp2_session_want_write(connection->session));
 }
 
-/* ---- Events of the stream ---- */
+/* ---- Stream events ---- */
 
 static void on_open(void *arg, struct sr_stream *stream)
 {
@@ -237,7 +234,7 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
     if (failure < 0) {
         rpc_loop_log_client(connection->loop, "connection closed", sr_stream_peer_address(stream),
                             nghttp2_strerror((int)failure));
-        rpc_connection_flush(connection); /* its GOAWAY */
+        rpc_connection_flush(connection); /* sends GOAWAY */
         rpc_connection_close(connection, false);
         return;
     }
@@ -259,8 +256,8 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     if (!connection->has_preface && !loop->stopping) {
         sr_count(&loop->rpc->metrics.failed_handshakes, 1);
     }
-    /* Clients hang up all the time. That needs a line only when they have open calls, or never got
-     * as far as HTTP/2. */
+    /* Disconnects are normal. Log one only if calls were open or the HTTP handshake was
+     * incomplete. */
     bool should_log = !connection->has_preface || connection->call_count > 0;
     if (reason->status != SR_OK && !connection->closing && should_log) {
         rpc_loop_log_client(loop, "connection lost", sr_stream_peer_address(stream), reason->text);
@@ -289,7 +286,7 @@ void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
                              : sr_stream_accept(&loop->uv, fd, loop->rpc->tls,
                                                 SR_HANDSHAKE_TIMEOUT_MS, &events, connection, &err);
     if (connection->stream == NULL) {
-        rpc_loop_log_client(loop, "connection refused", "", err.text);
+        rpc_loop_log_client(loop, "connection rejected", "", err.text);
         sr_free(connection);
         rpc_loop_connection_closed(loop);
         return;
@@ -300,8 +297,8 @@ void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
 
 /* ---- Sending ---- */
 
-/* Move frames from nghttp2 to the stream until nghttp2 has no more or the stream is full. Returns 0
- * or nghttp2's error. *ret_more: nghttp2 may have more. */
+/* Moves frames from nghttp2 to the stream until none are left or the stream is full. Returns 0 or
+ * an nghttp2 error. Sets *ret_more if frames may remain. */
 static ssize_t fetch_frames(struct rpc_connection *connection, bool *ret_more)
 {
     size_t before = sr_stream_pending(connection->stream);
@@ -326,7 +323,7 @@ static ssize_t fetch_frames(struct rpc_connection *connection, bool *ret_more)
     return size < 0 ? size : 0;
 }
 
-/* False when the connection had to be closed. */
+/* Returns false if the connection had to be closed. */
 static bool send_frames(struct rpc_connection *connection)
 {
     bool more = false;
@@ -341,14 +338,14 @@ static bool send_frames(struct rpc_connection *connection)
         return false;
     }
     if (more && sr_stream_pending(connection->stream) < PRODUCE_BYTES) {
-        /* The socket took everything. Go on in the next turn, so that other connections get theirs,
-         * too. When the socket did not take everything, on_drain comes. */
+        /* The socket accepted everything, so on_drain will not be called. Continue in the next
+         * iteration, to be fair to other connections. */
         rpc_connection_mark_dirty(connection);
     }
     return true;
 }
 
-/* Stop reading from a client that sends much and reads nothing; go on when it reads again. */
+/* Pauses reading from a client that keeps sending but reads nothing, until it reads again. */
 static void apply_backpressure(struct rpc_connection *connection)
 {
     if (sr_stream_pending(connection->stream) < PRODUCE_BYTES) {
@@ -381,7 +378,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
         rpc_request_dispatch_ready(connection);
         if (connection->ready_count > 0 &&
             connection->loop->inflated_bytes >= SR_MESSAGE_BYTES_MAX) {
-            rpc_connection_mark_dirty(connection); /* more in the next turn */
+            rpc_connection_mark_dirty(connection); /* continue in the next iteration */
         }
     }
     apply_backpressure(connection);
@@ -390,7 +387,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
     }
 }
 
-/* ---- Time ---- */
+/* ---- Draining and timeouts ---- */
 
 void rpc_connection_drain(struct rpc_connection *connection)
 {
@@ -414,17 +411,17 @@ void rpc_connection_drain(struct rpc_connection *connection)
 static void check_keepalive(struct rpc_connection *connection, uint64_t now_ns)
 {
     if (now_ns - connection->active_ns <= KEEPALIVE_NS || connection->http1 != NULL) {
-        return; /* HTTP/1.1 has no pings. The stream has those of TCP. */
+        return; /* HTTP/1.1 has no pings, and relies on TCP keepalive */
     }
     uint64_t sent = sr_stream_sent(connection->stream);
-    if (sent != connection->sent_seen) { /* it still takes its answers, even if slowly */
+    if (sent != connection->sent_seen) { /* the client is still reading, however slowly */
         connection->sent_seen = sent;
         connection->active_ns = now_ns;
         return;
     }
     if (now_ns - connection->active_ns > 2 * KEEPALIVE_NS) {
         rpc_loop_log_client(connection->loop, "connection closed",
-                            sr_stream_peer_address(connection->stream), "the client went silent");
+                            sr_stream_peer_address(connection->stream), "keepalive timed out");
         rpc_connection_close(connection, true);
         return;
     }
@@ -451,7 +448,7 @@ void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
         if (now_ns - connection->accepted_ns > SR_HANDSHAKE_TIMEOUT_MS * 1000000ULL) {
             rpc_loop_log_client(connection->loop, "connection closed",
                                 sr_stream_peer_address(connection->stream),
-                                "no HTTP/2 preface in time");
+                                "timed out waiting for the HTTP/2 preface");
             rpc_connection_close(connection, true);
         }
         return;
@@ -461,7 +458,7 @@ void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
         rpc_connection_drain(connection);
     }
     if (connection->ready_count + connection->unadmitted_count > 0) {
-        rpc_connection_mark_dirty(connection); /* other connections may have made room */
+        rpc_connection_mark_dirty(connection); /* other connections may have freed memory */
     }
     check_keepalive(connection, now_ns);
     if (!connection->closing) {

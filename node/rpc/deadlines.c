@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The deadlines of a loop's calls: a binary heap with the earliest on top. Each call knows its
- * slot, so that removing it from the middle needs no search.
+ * Keeps the deadlines of a loop's calls in a binary min-heap. Each call stores its slot, so removal
+ * needs no search.
  */
 #include "base/alloc.h"
 #include "base/check.h"

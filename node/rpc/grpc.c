@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Readers and writers for gRPC's headers. They take what clients send, so each of them accepts any
- * bytes.
+ * Parses and encodes gRPC header values. The input is untrusted, so every parser handles any bytes.
  */
 #include "node/rpc/grpc.h"
 
@@ -45,7 +44,7 @@ bool grpc_parse_timeout(struct sr_bytes text, uint64_t *ret_ns)
         }
         value = value * 10 + (uint64_t)(text.data[i] - '0');
     }
-    /* 99,999,999 hours are 3.6e20 ns, more than 64 bits can hold. Such a client means "never". */
+    /* 99,999,999 hours is 3.6e20 ns, which overflows 64 bits. Treat it as no deadline. */
     if (__builtin_mul_overflow(value, scale, ret_ns)) {
         *ret_ns = UINT64_MAX;
     }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The HTTP/2 client that stands in for a client of HTTP/1.1. It submits the requests that
- * http1_request.c has parsed, moves frames between both sessions, and writes the answers as
- * HTTP/1.1.
+ * Translates between HTTP/1.1 and HTTP/2. It parses requests, submits them through an in-memory
+ * HTTP/2 client, and writes the responses as HTTP/1.1. A pipelined request stays in the input
+ * buffer until the previous response is complete.
  */
 #include "node/rpc/http1.h"
 
@@ -34,7 +34,7 @@ static void reject_request(struct rpc_http1 *http1, const char *status)
     http1->is_done = true;
 }
 
-/* ---- Requests ---- */
+/* ---- Submitting requests ---- */
 
 static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t size,
                          uint32_t *data_flags, nghttp2_data_source *source, void *user_data)
@@ -63,7 +63,7 @@ static bool is_named(const struct rpc_http1 *http1, const struct http1_header *h
     return sr_bytes_equal(given, sr_bytes_of(name));
 }
 
-/* The client waits for this before it sends its body. */
+/* Responds to an Expect header; the client waits for this before it sends the body. */
 static void send_continue(struct rpc_http1 *http1)
 {
     static const char text[] = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -82,7 +82,7 @@ static void submit_request(struct rpc_http1 *http1)
         const struct http1_header *header = &http1->headers[i];
         if (is_named(http1, header, "expect")) {
             send_continue(http1);
-        } else if (!is_named(http1, header, "content-type")) { /* here it decides nothing */
+        } else if (!is_named(http1, header, "content-type")) { /* HTTP/1.1 is never gRPC */
             headers[count++] = (nghttp2_nv){.name = http1->text.data + header->name,
                                             .namelen = header->name_size,
                                             .value = http1->text.data + header->value,
@@ -93,13 +93,13 @@ static void submit_request(struct rpc_http1 *http1)
     nghttp2_data_provider provider = {.read_callback = read_body};
     http1->stream_id = nghttp2_submit_request(http1->client, NULL, headers, count, &provider, NULL);
     if (http1->stream_id < 0 || nghttp2_session_check_request_allowed(http1->client) == 0) {
-        reject_request(http1, "503 Service Unavailable"); /* the node is going to stop */
+        reject_request(http1, "503 Service Unavailable"); /* the node is shutting down */
     }
 }
 
-/* Beyond, the parser waits until the session has taken some of the body. */
+/* Parsing pauses when this much of the body is waiting for the session. */
 #define BODY_WAITING_MAX ((size_t)64 * 1024)
-/* The same for the connection, until the parser can go on. */
+/* Reading pauses when this much input is waiting for the parser. */
 #define INPUT_WAITING_MAX ((size_t)64 * 1024)
 #define PARSED_AT_ONCE    ((size_t)16 * 1024)
 
@@ -108,7 +108,7 @@ static struct rpc_http1 *http1_of(llhttp_t *parser)
     return parser->data;
 }
 
-/* ---- The head ---- */
+/* ---- Request headers ---- */
 
 static int on_begin(llhttp_t *parser)
 {
@@ -117,7 +117,7 @@ static int on_begin(llhttp_t *parser)
     http1->stream_id = 0;
     http1->is_complete = http1->response_complete = http1->has_started = http1->has_length = false;
     http1->header_count = 0;
-    http1->is_value = true; /* the first name begins a header */
+    http1->is_value = true; /* so that the first name starts a new header */
     sr_buf_clear(&http1->target);
     sr_buf_clear(&http1->text);
     sr_buf_clear(&http1->body);
@@ -125,7 +125,7 @@ static int on_begin(llhttp_t *parser)
     return 0;
 }
 
-/* Returns what the callbacks return: not 0 ends the parser. */
+/* Returns a parser callback result: nonzero stops the parser. */
 static int append_text(struct rpc_http1 *http1, struct sr_buf *out, const char *text, size_t size)
 {
     if (http1->target.size + http1->text.size + size > (size_t)SR_HEADER_BYTES_MAX) {
@@ -158,7 +158,7 @@ static int on_name(llhttp_t *parser, const char *text, size_t size)
     }
     for (uint8_t *at = http1->text.data + http1->text.size - size;
          at < http1->text.data + http1->text.size; at++) {
-        *at |= *at >= 'A' && *at <= 'Z' ? 0x20 : 0; /* HTTP/2 has them so */
+        *at |= *at >= 'A' && *at <= 'Z' ? 0x20 : 0; /* HTTP/2 requires lowercase names */
     }
     http1->headers[http1->header_count - 1].name_size += size;
     return 0;
@@ -176,11 +176,11 @@ static int on_value(llhttp_t *parser, const char *text, size_t size)
     return append_text(http1, &http1->text, text, size);
 }
 
-/* Returns 0: a body may follow. */
+/* Returns 0 to indicate that a body may follow. */
 static int on_head(llhttp_t *parser)
 {
     struct rpc_http1 *http1 = http1_of(parser);
-    parser->upgrade = 0; /* an offer that we do not take up */
+    parser->upgrade = 0; /* protocol upgrades are ignored */
     http1->head_ns = 0;
     http1->keep_alive = llhttp_should_keep_alive(parser) != 0;
     http1->has_chunks = parser->http_major == 1 && parser->http_minor == 1;
@@ -190,7 +190,7 @@ static int on_head(llhttp_t *parser)
     return http1->is_done ? -1 : 0;
 }
 
-/* ---- The body ---- */
+/* ---- Request body ---- */
 
 static int on_body(llhttp_t *parser, const char *data, size_t size)
 {
@@ -242,7 +242,7 @@ static bool run_parser(llhttp_t *parser, const char *data, size_t *size)
     return result == HPE_OK || result == HPE_PAUSED;
 }
 
-/* Whether the next bytes of the input can be used now. */
+/* Whether parsing can continue now. */
 static bool can_parse(const struct rpc_http1 *http1)
 {
     bool is_between = http1->is_complete && !http1->response_complete;
@@ -265,8 +265,8 @@ static void parse_input(struct rpc_http1 *http1)
     sr_buf_trim(&http1->input);
 }
 
-/* Common clients send head and body apart, and the body only after an acknowledgement, for which
- * the kernel would take 40 ms. */
+/* Many clients send the body only after the headers are acknowledged, and a delayed ACK would cost
+ * 40 ms. */
 static void acknowledge_now(const struct rpc_http1 *http1)
 {
     int on = 1;
@@ -290,7 +290,7 @@ bool rpc_http1_is_full(const struct rpc_http1 *http1)
     return http1->input.size > INPUT_WAITING_MAX;
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 const char *rpc_http_reason(const char *status)
 {
@@ -326,7 +326,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     (void)session;
     (void)frame;
     (void)flags;
-    if (name[0] == ':') { /* it comes first, and is the only one of this kind */
+    if (name[0] == ':') { /* :status, which comes first and is the only pseudo-header */
         const char *status = (const char *)value;
         int size =
             snprintf(line, sizeof(line), "HTTP/1.1 %.3s %s\r\n", status, rpc_http_reason(status));
@@ -346,7 +346,7 @@ static void send_head(struct rpc_http1 *http1)
     static const char chunked[] = "transfer-encoding: chunked\r\n";
     static const char close_header[] = "connection: close\r\n";
     static const char keep_alive_header[] =
-        "connection: keep-alive\r\n"; /* HTTP/1.0 wants to be told */
+        "connection: keep-alive\r\n"; /* HTTP/1.0 closes by default */
     if (!http1->has_length && http1->has_chunks) {
         sr_buf_append(&http1->head, chunked, strlen(chunked));
     }
@@ -354,7 +354,7 @@ static void send_head(struct rpc_http1 *http1)
         http1->keep_alive = false;
     }
     if (nghttp2_session_check_request_allowed(http1->client) == 0) {
-        http1->keep_alive = false; /* the node is going to stop */
+        http1->keep_alive = false; /* the node is shutting down */
     }
     const char *line = !http1->keep_alive  ? close_header
                        : http1->has_chunks ? ""
@@ -401,9 +401,9 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     return 0;
 }
 
-/* ---- Both ---- */
+/* ---- Moving frames ---- */
 
-/* Move one batch of frames from one session to the other. Returns its size, or an error. */
+/* Moves one batch of frames between the sessions. Returns its size, or an nghttp2 error. */
 static ssize_t move_frames(nghttp2_session *from, nghttp2_session *to)
 {
     const uint8_t *data = NULL;
@@ -433,7 +433,7 @@ int rpc_http1_exchange(struct rpc_http1 *http1, size_t size, bool *ret_more)
     return (int)(to_server < 0 ? to_server : to_client < 0 ? to_client : 0);
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 static int open_client(struct rpc_http1 *http1, nghttp2_session_callbacks *callbacks,
                        nghttp2_option *option)
@@ -449,7 +449,7 @@ static int open_client(struct rpc_http1 *http1, nghttp2_session_callbacks *callb
     int failure = nghttp2_session_client_new2(&http1->client, callbacks, http1, option);
     failure = failure == 0 ? nghttp2_submit_settings(http1->client, NGHTTP2_FLAG_NONE, settings, 2)
                            : failure;
-    /* The socket holds answers back, and no window of ours. */
+    /* Backpressure comes from the socket, not from this window. */
     return failure == 0 ? nghttp2_session_set_local_window_size(http1->client, NGHTTP2_FLAG_NONE, 0,
                                                                 NGHTTP2_MAX_WINDOW_SIZE)
                         : failure;
@@ -481,7 +481,7 @@ void rpc_http1_free(struct rpc_http1 *http1)
 {
     if (http1 != NULL) {
         nghttp2_session_del(http1->client);
-        sr_buf_wipe(&http1->input); /* requests have passwords and tokens */
+        sr_buf_wipe(&http1->input); /* requests contain passwords and tokens */
         sr_buf_wipe(&http1->text);
         sr_buf_wipe(&http1->body);
         sr_buf_close(&http1->target);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Clients that speak HTTP/1.1. Each has an HTTP/2 client in front of the connection's session, in
- * memory: it turns requests into frames, and frames into answers.
+ * Serves HTTP/1.1 clients by putting an in-memory HTTP/2 client in front of the connection's
+ * session.
  *
- *   client ─HTTP/1.1─► http1 ─HTTP/2─► session ─► call
+ *    client ─HTTP/1.1─► http1 ─HTTP/2─► session ─► call
  *
- * So whatever holds for calls over HTTP/2 holds for these, too: limits, deadlines, drains, metrics.
- * Requests of one connection are served one after the other (decision 0048).
+ * Limits, deadlines, draining, and metrics therefore work as for HTTP/2. The requests of a
+ * connection are served sequentially (decision 0048).
  */
 #ifndef SR_NODE_RPC_HTTP1_H
 #define SR_NODE_RPC_HTTP1_H
@@ -26,11 +26,11 @@ typedef http_parser_settings llhttp_settings_t;
 
 #include "node/rpc/internal.h"
 
-/* Headers of one request. */
+/* Maximum number of headers in a request. */
 #define HTTP1_HEADERS_MAX 100
 
 struct http1_header {
-    size_t name; /* where it begins in the text */
+    size_t name; /* offset in text */
     size_t name_size;
     size_t value;
     size_t value_size;
@@ -40,38 +40,38 @@ struct rpc_http1 {
     struct rpc_connection *connection;
     nghttp2_session *client;
     llhttp_t parser;
-    bool is_done; /* the connection ends when everything is sent */
+    bool is_done; /* close the connection once everything is sent */
 
     /* The request. */
-    struct sr_buf input;  /* not parsed yet: it waits until the request before is answered */
-    uint64_t head_ns;     /* since when the head is arriving; 0: it is not */
+    struct sr_buf input;  /* unparsed; waits for the previous response */
+    uint64_t head_ns;     /* when the incomplete headers started; 0 if none */
     struct sr_buf target; /* path and query */
-    struct sr_buf text;   /* of the headers */
+    struct sr_buf text;   /* header names and values */
     struct http1_header headers[HTTP1_HEADERS_MAX];
     size_t header_count;
-    bool is_value;      /* the parser is in a value, and not in a name */
-    struct sr_buf body; /* what the session has not taken yet */
-    int32_t stream_id;  /* 0: the head is not complete */
-    bool is_complete;   /* all of the request has come */
+    bool is_value;      /* the parser last reported a value, not a name */
+    struct sr_buf body; /* not yet consumed by the session */
+    int32_t stream_id;  /* 0 until the headers are complete */
+    bool is_complete;   /* the entire request has arrived */
 
-    /* Its answer. */
+    /* The response. */
     bool keep_alive;
-    bool has_chunks;    /* HTTP/1.1, which knows them */
-    struct sr_buf head; /* as text, until it is complete */
+    bool has_chunks;    /* the client supports chunked encoding */
+    struct sr_buf head; /* the status line and headers so far */
     bool has_length;
-    bool has_started; /* the head is on its way */
+    bool has_started; /* the headers have been written */
     bool response_complete;
 };
 
-/* An HTTP/1.1 client in front of the session of @connection. SR_LIMIT when memory is short. */
+/* Creates the translator for the session of @connection. Returns SR_LIMIT if out of memory. */
 int rpc_http1_new(struct rpc_connection *connection, struct rpc_http1 **ret, struct sr_err *err);
-void rpc_http1_free(struct rpc_http1 *http1); /* NULL is fine */
-/* Move requests to the session and answers to the client, as long as less than @size bytes wait in
- * the stream. Returns 0 or nghttp2's error. *ret_more: there is more to move. */
+void rpc_http1_free(struct rpc_http1 *http1); /* accepts NULL */
+/* Moves requests to the session and responses to the client while fewer than @size bytes are queued
+ * in the stream. Returns 0 or an nghttp2 error. Sets *ret_more if more may remain. */
 int rpc_http1_exchange(struct rpc_http1 *http1, size_t size, bool *ret_more);
-/* More has come from the client. */
+/* Buffers and parses input from the client. */
 void rpc_http1_receive(struct rpc_http1 *http1, const uint8_t *data, size_t size);
-/* Whether more has come than can be used now: then the connection stops reading. */
+/* Whether so much input is buffered that the connection must stop reading. */
 bool rpc_http1_is_full(const struct rpc_http1 *http1);
 /* Returns the reason phrase for a three-digit @status, or "". */
 const char *rpc_http_reason(const char *status);

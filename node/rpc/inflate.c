@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Unpacks in steps, and stops one byte beyond the limit. So a small message that would unpack to
- * gigabytes costs little.
+ * Decompresses incrementally and stops one byte past the limit, so a decompression bomb is cheap.
  */
 #include "node/rpc/inflate.h"
 
-#define ZLIB_CONST /* its input is not written to */
+#define ZLIB_CONST /* declares the input const */
 #include <zlib.h>
 
 #include "base/check.h"
@@ -20,7 +19,7 @@ bool grpc_is_compression(struct sr_bytes encoding)
            sr_bytes_equal(encoding, sr_bytes_of("deflate"));
 }
 
-/* Inflate until the end, or one byte beyond @size_max. Returns what zlib said last. */
+/* Inflates to the end, or to one byte past @size_max. Returns the last result of zlib. */
 static int inflate_all(z_stream *stream, struct sr_buf *out, size_t size_max)
 {
     size_t begin = out->size;
@@ -41,7 +40,7 @@ int grpc_inflate(struct sr_bytes packed, struct sr_buf *out, size_t size_max, st
     sr_check(packed.size <= UINT32_MAX);
     z_stream stream = {.next_in = packed.data, .avail_in = (uInt)packed.size};
     if (inflateInit2(&stream, WINDOW_BITS) != Z_OK) {
-        return sr_err_set(err, SR_LIMIT, "no memory to decompress with");
+        return sr_err_set(err, SR_LIMIT, "failed to decompress: out of memory");
     }
     size_t begin = out->size;
     int result = inflate_all(&stream, out, size_max);
@@ -50,5 +49,5 @@ int grpc_inflate(struct sr_bytes packed, struct sr_buf *out, size_t size_max, st
     if (out->size - begin > size_max) {
         return sr_err_set(err, SR_LIMIT, "larger than max (%zu)", size_max);
     }
-    return is_complete ? SR_OK : sr_err_set(err, SR_INVALID, "not what its encoding says");
+    return is_complete ? SR_OK : sr_err_set(err, SR_INVALID, "invalid compressed data");
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One client loop. Each turn goes like this:
+ * Runs one event loop of the server, and accepts connections. Each iteration does:
  *
- *   timers (ticks, deadlines) ─► flush ─► poll: sockets and mailboxes ─► flush
+ *    timers (ticks, deadlines) ─► flush ─► poll: sockets and mailboxes ─► flush
  *
- * A flush sends for all connections that have something to send. The first one is there because the
- * loop may sleep in poll, and the timers may have made answers.
+ * A flush sends the pending output of all connections. The first one is needed because timers may
+ * produce responses, and the loop may then sleep in poll.
  */
 #include <unistd.h>
 
@@ -20,10 +20,10 @@
 #include <fcntl.h>
 
 #define TICK_MS 100
-/* Mail for the service: answers of consensus, at most one for each open call. */
+/* Messages for the service: consensus results, at most one per open call. */
 #define MAILBOX_COUNT_MAX 65536
 #define CONTROL_COUNT_MAX 65536
-/* At the end, connections get this long to take what is queued for them. */
+/* At shutdown, clients get this long to read their queued output. */
 #define STOP_GRACE_NS       (1000ULL * 1000000ULL)
 #define DROPPED_CA_GRACE_NS (3000ULL * 1000000ULL)
 #define LOG_INTERVAL_NS     (1000ULL * 1000000ULL)
@@ -68,7 +68,7 @@ static void log_rejection(struct rpc_acceptor *acceptor, const char *reason)
         return;
     }
     acceptor->logged_ns = now_ns;
-    sr_log(SR_LOG_WARN, "rpc", "connections refused", "reason=\"%s\" refused_total=%llu", reason,
+    sr_log(SR_LOG_WARN, "rpc", "connections rejected", "reason=\"%s\" rejected_total=%llu", reason,
            (unsigned long long)sr_counter_read(&acceptor->rpc->metrics.rejected));
 }
 
@@ -80,8 +80,7 @@ static void pause_polling(struct rpc_acceptor *acceptor)
     }
 }
 
-/* No file descriptors are left. Give up the reserve, accept one connection with it and close that.
- * False when there is no reserve either. */
+/* Uses the reserved descriptor to accept and close one connection. Returns false if that fails. */
 static bool reject_with_reserve(struct rpc_acceptor *acceptor)
 {
     if (acceptor->reserve_fd < 0) {
@@ -107,7 +106,7 @@ const char *rpc_acceptor_check_limits(const struct sr_rpc *rpc, uint16_t host)
         return "too many connections";
     }
     return sr_gauge_read(&rpc->admitted_by_host[host]) >= slots - slots / 4
-               ? "too many connections of one host"
+               ? "too many connections from one host"
                : NULL;
 }
 
@@ -132,7 +131,7 @@ static void assign_connection(struct rpc_acceptor *acceptor, int fd)
     acceptor->next_loop = (acceptor->next_loop + 1) % rpc->loop_count;
 }
 
-/* False when there is nothing more to accept for now. */
+/* Returns false if there is nothing more to accept for now. */
 static bool accept_one(struct rpc_acceptor *acceptor)
 {
     int fd = accept4(acceptor->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -189,7 +188,8 @@ int rpc_acceptor_attach(struct rpc_acceptor *acceptor, uv_loop_t *loop, struct s
     sr_check(acceptor->fd >= 0 && !acceptor->polling);
     int failure = uv_poll_init_socket(loop, &acceptor->poll, acceptor->fd);
     if (failure != 0) {
-        return sr_err_set(err, SR_NETWORK, "poll the listening socket: %s", uv_strerror(failure));
+        return sr_err_set(err, SR_NETWORK, "failed to poll the listening socket: %s",
+                          uv_strerror(failure));
     }
     acceptor->poll.data = acceptor;
     rpc_acceptor_resume(acceptor);
@@ -306,7 +306,7 @@ void rpc_loop_flush(struct rpc_loop *loop)
         rpc_connection_flush(connection);
     }
     if (loop->dirty != NULL) {
-        sr_wake_send(&loop->mailbox_wake); /* there is more to send: begin another turn at once */
+        sr_wake_send(&loop->mailbox_wake); /* more to send: do not sleep in poll */
     }
 }
 
@@ -320,8 +320,8 @@ static void report_drained(struct rpc_loop *loop)
     pthread_mutex_unlock(&rpc->drain_mutex);
 }
 
-/* Whether no call is open and none can come any more. For that, every client must have been told
- * which of its calls was the last. A client that has not said anything yet has no calls. */
+/* Whether no call is open and none can arrive, because every client has received its final GOAWAY.
+ * A client that has sent no preface has no calls. */
 static bool is_drained(const struct rpc_loop *loop)
 {
     if (!loop->draining || loop->open_calls > 0) {
@@ -354,7 +354,7 @@ static void on_prepare(uv_prepare_t *prepare)
     end_iteration(prepare->data);
 }
 
-/* ---- Time ---- */
+/* ---- Timers ---- */
 
 static void on_deadline(uv_timer_t *timer)
 {
@@ -373,7 +373,7 @@ void rpc_loop_arm(struct rpc_loop *loop)
 {
     struct rpc_call *first = rpc_deadlines_first(&loop->deadlines);
     if (first == NULL || first->call.deadline_ns >= loop->deadline_armed_ns) {
-        return; /* if the timer fires too early, it finds nothing and is armed again */
+        return; /* an early timer finds nothing, and is rearmed */
     }
     uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t left_ns = first->call.deadline_ns > now_ns ? first->call.deadline_ns - now_ns : 0;
@@ -382,8 +382,8 @@ void rpc_loop_arm(struct rpc_loop *loop)
     uv_timer_start(&loop->deadline_timer, on_deadline, left_ns / 1000000 + 1, 0);
 }
 
-/* A client whose CA was dropped may have a new certificate already. So it is asked to connect anew,
- * and its calls get a moment to end. One that is revoked gets none: its stream ends by itself. */
+/* A client whose CA was removed may already have a new certificate, so its connection is drained
+ * with a short grace period. A revoked client gets none: its stream closes itself. */
 static void check_certificate(struct rpc_connection *connection, uint64_t now_ns)
 {
     if (connection->closing || sr_stream_tls_status(connection->stream) != SR_TLS_CA_DROPPED) {
@@ -394,7 +394,7 @@ static void check_certificate(struct rpc_connection *connection, uint64_t now_ns
     } else if (!connection->has_preface || now_ns > connection->drain_ns + DROPPED_CA_GRACE_NS) {
         rpc_connection_reject(connection, connection->is_anonymous
                                               ? "client certificates are now required"
-                                              : "its CA is no longer trusted");
+                                              : "the client's CA is no longer trusted");
     }
 }
 
@@ -440,7 +440,7 @@ void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char 
     loop->suppressed_logs = 0;
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
 int rpc_loop_init(struct rpc_loop *loop, struct sr_rpc *rpc, struct sr_err *err)
 {
@@ -450,11 +450,13 @@ int rpc_loop_init(struct rpc_loop *loop, struct sr_rpc *rpc, struct sr_err *err)
     loop->stop_message.kind = RPC_CONTROL_STOP;
     int failure = uv_loop_init(&loop->uv);
     if (failure != 0) {
-        return sr_err_set(err, SR_NETWORK, "event loop: %s", uv_strerror(failure));
+        return sr_err_set(err, SR_NETWORK, "failed to create an event loop: %s",
+                          uv_strerror(failure));
     }
     if (!sr_wake_open(&loop->mailbox_wake, &loop->uv, on_msg, loop)) {
         sr_check(uv_loop_close(&loop->uv) == 0);
-        return sr_err_set(err, SR_NETWORK, "event loop: too few file descriptors");
+        return sr_err_set(err, SR_NETWORK,
+                          "failed to create an event loop: out of file descriptors");
     }
     sr_check(uv_async_init(&loop->uv, &loop->control_async, on_control) == 0);
     uv_prepare_init(&loop->uv, &loop->prepare);
@@ -504,7 +506,7 @@ void rpc_loop_close(struct rpc_loop *loop)
             sr_free(message);
         }
     }
-    on_msg(loop); /* the calls are gone, but their mail has to be freed */
+    on_msg(loop); /* the calls are gone, but their messages must be freed */
     sr_wake_close(&loop->mailbox_wake);
     uv_walk(&loop->uv, close_handle, NULL);
     uv_run(&loop->uv, UV_RUN_DEFAULT);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counts calls by method. All loops share one small hash table without a lock: a method's slot is
- * taken once, by the loop that first answers a call of it, and never given back. Slot 0 is "other",
- * for methods that the service does not know. So clients cannot fill the table with invented names.
+ * Counts calls by method. All loops share a lock-free hash table, in which a method claims a slot
+ * on first use and keeps it. Unknown methods share slot 0, "other", so clients cannot fill the
+ * table with invented names.
  */
 #include <string.h>
 
@@ -20,7 +20,7 @@ static size_t hash_of(const char *path)
     return (size_t)(hash ^ (hash >> 32));
 }
 
-/* Put @path into @slot. False when another loop was faster and took it for another path. */
+/* Stores @path in @slot. Returns false if another loop claimed the slot for a different path. */
 static bool claim_slot(struct sr_rpc_method_metrics *slot, const char *path)
 {
     char *copy = sr_strdup(path);

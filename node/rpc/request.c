@@ -1,35 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Requests, from the first header to on_call. nghttp2 does not check HTTP's rules here, because
- * common clients send an :authority that breaks them. We check what matters.
+ * Receives requests and dispatches them to on_call. nghttp2's HTTP validation is disabled, because
+ * common clients send an invalid :authority; request_headers.c validates what is needed.
  *
- * A message is handed over as soon as it is complete. What a client sends behind it is ignored.
+ * A message is dispatched as soon as it is complete. Any data after it is ignored.
  *
- * A small message fits into the window of its stream; budget.c opens the window for larger ones.
- * The window of the connection is always given back at once. If it were shut, all streams would
- * stop, also those that have to go on so that memory becomes free.
+ * A small message fits its stream's initial window; budget.c opens the window for larger ones. The
+ * connection window is always replenished immediately, because closing it would also block the
+ * streams that must finish in order to free memory.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "node/rpc/inflate.h"
 #include "node/rpc/web.h"
 
-/* The connection's window is given back in steps of at least this. */
+/* The connection window is replenished in steps of at least this size. */
 #define REFILL_BYTES_MIN (1024 * 1024)
-/* Fewer answers than this never hold back further calls, however large they are. So one slow
- * download does not stop everything else on its connection. */
+/* Fewer queued responses than this never delay new calls, regardless of their size, so one slow
+ * download does not block its connection. */
 #define RESPONSES_QUEUED_MIN 4
-/* What a call adds to unread_bytes. Even a rejected call stays until its error is sent, so a
- * client that does not read is paused after a few thousand, however small their frames are. */
+/* Added to unread_bytes per call. Even a rejected call uses memory until its error is sent, so a
+ * client that does not read is paused after a few thousand calls, however small their frames
+ * are. */
 #define UNREAD_CALL_BYTES 256
 
 int rpc_request_begin(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     struct rpc_connection *connection = user_data;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
-        connection->receiving = NULL; /* these are trailers, which we do not need */
+        connection->receiving = NULL; /* ignore trailers */
         return 0;
     }
     struct rpc_call *call = rpc_call_new(connection, frame->hd.stream_id);
@@ -55,7 +57,7 @@ static void headers_complete(struct rpc_call *call)
     call->state = RPC_CALL_BODY;
     call->transfer_started_ns = call->call.started_ns;
     call->received_before = call->connection->received_bytes;
-    call->is_stream = is_stream(call); /* the path of a JSON call is that of its method by now */
+    call->is_stream = is_stream(call); /* a JSON call has its gRPC path by now */
     if (call->is_stream) {
         rpc_metrics_start_stream(&call->connection->loop->rpc->metrics, call->call.path);
     }
@@ -78,7 +80,7 @@ static bool is_compressed(const struct rpc_call *call)
     return call->prefix[0] == 1;
 }
 
-/* Replace the compressed message by what is in it. False when the call was refused. */
+/* Decompresses the message in place. Returns false if the call was rejected. */
 static bool decompress(struct rpc_call *call)
 {
     struct sr_buf message = {0};
@@ -86,7 +88,7 @@ static bool decompress(struct rpc_call *call)
     int status = grpc_inflate((struct sr_bytes){call->body.data, call->body.size}, &message,
                               call->connection->loop->rpc->message_bytes_max, &err);
     rpc_budget_inflated(call, message.size);
-    sr_buf_wipe(&call->body); /* it may have a password: the service has not said yet */
+    sr_buf_wipe(&call->body); /* it may contain a password; is_secret is not set yet */
     call->body = message;
     if (status == SR_OK) {
         return true;
@@ -99,7 +101,7 @@ static bool decompress(struct rpc_call *call)
     return false;
 }
 
-/* Replace the JSON by the message that it means. False when the call was refused. */
+/* Converts the JSON body to protobuf. Returns false if the call was rejected. */
 static bool unpack_json(struct rpc_call *call)
 {
     struct sr_buf message = {0};
@@ -109,7 +111,7 @@ static bool unpack_json(struct rpc_call *call)
         return false;
     }
     rpc_budget_inflated(call, message.size);
-    sr_buf_wipe(&call->body); /* it may have a password: the service has not said yet */
+    sr_buf_wipe(&call->body); /* it may contain a password; is_secret is not set yet */
     call->body = message;
     return true;
 }
@@ -127,7 +129,7 @@ static void dispatch_call(struct rpc_call *call)
     loop->handler.on_call(loop->handler.arg, &call->call);
 }
 
-/* Whether answers, of this connection or of all, have to leave before the next call begins. */
+/* Whether queued responses, on this connection or overall, must drain before the next dispatch. */
 static bool responses_full(const struct rpc_connection *connection)
 {
     return (connection->responses_queued >= RESPONSES_QUEUED_MIN &&
@@ -135,7 +137,7 @@ static bool responses_full(const struct rpc_connection *connection)
            (connection->responses_queued > 0 && rpc_budget_responses_full(connection->loop));
 }
 
-/* Whether @call waits for the end of the turn. So do the unary calls behind it. */
+/* Whether @call waits for the end of the iteration. Later unary calls then wait, too. */
 static bool is_deferred(const struct rpc_call *call)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
@@ -156,7 +158,7 @@ static void message_complete(struct rpc_call *call)
     dispatch_call(call);
 }
 
-/* Searches from the newest call, because thousands of watches may come before. */
+/* Searches backward, because thousands of older watches may be open. */
 static struct rpc_call *oldest_ready(const struct rpc_connection *connection)
 {
     struct rpc_call *oldest = NULL;
@@ -177,13 +179,14 @@ void rpc_request_dispatch_ready(struct rpc_connection *connection)
         next = call->next;
         if (call->state == RPC_CALL_READY && rpc_budget_can_dispatch(call)) {
             connection->ready_count--;
-            call->state = RPC_CALL_BODY; /* dispatch_call may still refuse it */
+            call->state = RPC_CALL_BODY; /* dispatch_call may still reject it */
             dispatch_call(call);
         }
     }
 }
 
-bool rpc_request_check_prefix(struct rpc_call *call, uint32_t size_max)
+/* Validates call->prefix. Returns false if the call was rejected. */
+static bool check_prefix(struct rpc_call *call, uint32_t size_max)
 {
     char text[128];
     struct sr_bytes encoding = {call->encoding.data, call->encoding.size};
@@ -212,7 +215,7 @@ bool rpc_request_check_prefix(struct rpc_call *call, uint32_t size_max)
     return false;
 }
 
-/* Append @data to the call's message. Ignore what comes behind its end. */
+/* Appends @data to the call's message, ignoring anything after its end. */
 static void receive_message(struct rpc_call *call, const uint8_t *data, size_t size)
 {
     size_t used = 0;
@@ -224,7 +227,7 @@ static void receive_message(struct rpc_call *call, const uint8_t *data, size_t s
     }
     if (!call->has_prefix) {
         call->has_prefix = true;
-        if (!rpc_request_check_prefix(call, call->connection->loop->rpc->message_bytes_max)) {
+        if (!check_prefix(call, call->connection->loop->rpc->message_bytes_max)) {
             return;
         }
         rpc_budget_expect(call);
@@ -239,6 +242,208 @@ static void receive_message(struct rpc_call *call, const uint8_t *data, size_t s
     }
 }
 
+/* ---- Streaming requests ----
+ *
+ * Receives streaming requests, such as watches and lease keepalives. Input is buffered in the
+ * call's body and delivered one message at a time. The stream window is replenished only for
+ * delivered messages, so at most one window is buffered, plus some credit for a large incomplete
+ * message.
+ */
+
+/* The window is replenished in steps of at least this size. */
+#define STREAM_REFILL_BYTES_MIN ((size_t)16 * 1024)
+/* Extra window for an incomplete message that has filled half of the window. It is enough for the
+ * largest message as JSON. */
+#define CREDIT_BYTES ((size_t)48 * 1024)
+
+_Static_assert(SR_STREAM_MESSAGE_BYTES_MAX / 3 * 4 + 1024 <
+                   RPC_STREAM_WINDOW_BYTES + CREDIT_BYTES - STREAM_REFILL_BYTES_MIN,
+               "the largest message can arrive");
+
+/* Finds the message at offset @at of the body. Returns false if it is incomplete or the call was
+ * rejected. */
+static bool next_message(struct rpc_call *call, size_t at, struct sr_bytes *ret)
+{
+    if (call->json != NULL) {
+        return rpc_web_next_value(call, at, ret);
+    }
+    size_t left = call->body.size - at;
+    if (left < GRPC_PREFIX_BYTES) {
+        return false;
+    }
+    memcpy(call->prefix, call->body.data + at, GRPC_PREFIX_BYTES);
+    if (!check_prefix(call, SR_STREAM_MESSAGE_BYTES_MAX) ||
+        left - GRPC_PREFIX_BYTES < call->body_expected) {
+        return false;
+    }
+    *ret = (struct sr_bytes){call->body.data + at + GRPC_PREFIX_BYTES, call->body_expected};
+    return true;
+}
+
+/* If @message is compressed or JSON, decodes it into @plain and points it there. Returns false if
+ * the call was rejected. */
+static bool unpack_message(struct rpc_call *call, struct sr_buf *plain, struct sr_bytes *message)
+{
+    struct sr_err err = {0};
+    sr_buf_clear(plain);
+    if (call->json != NULL) {
+        bool ok = rpc_web_unpack(call, *message, plain);
+        *message = (struct sr_bytes){plain->data, plain->size};
+        return ok;
+    }
+    if (call->prefix[0] == 0) {
+        return true;
+    }
+    int status = grpc_inflate(*message, plain, SR_STREAM_MESSAGE_BYTES_MAX, &err);
+    if (status != SR_OK) {
+        rpc_call_reject(call, status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL,
+                        err.text);
+        return false;
+    }
+    *message = (struct sr_bytes){plain->data, plain->size};
+    return true;
+}
+
+/* Delivers @message. Returns false if the service cannot accept it now. */
+static bool dispatch_message(struct rpc_call *call, struct sr_bytes message)
+{
+    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
+    bool taken = true;
+    call->call.message = message;
+    call->is_delivering = true;
+    if (call->state == RPC_CALL_BODY) {
+        call->state = RPC_CALL_DISPATCHED;
+        handler->on_call(handler->arg, &call->call);
+    } else {
+        taken = handler->on_message(handler->arg, &call->call);
+    }
+    call->is_delivering = false;
+    call->call.message = (struct sr_bytes){0};
+    return taken;
+}
+
+/* Whether only whitespace follows the last JSON value. */
+static bool is_only_whitespace(const struct rpc_call *call)
+{
+    return call->json != NULL && !call->scan.started && !call->is_paused;
+}
+
+/* Delivers the complete messages. Returns the number of body bytes consumed. */
+static size_t dispatch_messages(struct rpc_call *call)
+{
+    struct sr_buf plain = {0};
+    struct sr_bytes message;
+    size_t at = 0;
+    while (!call->is_paused && next_message(call, at, &message)) {
+        size_t end = (size_t)(message.data - call->body.data) + message.size;
+        if (!unpack_message(call, &plain, &message)) {
+            break;
+        }
+        call->is_paused = !dispatch_message(call, message);
+        if (call->state == RPC_CALL_RESPONDED) {
+            break;
+        }
+        at = call->is_paused ? at : end;
+    }
+    sr_buf_close(&plain);
+    if (is_only_whitespace(call)) {
+        call->scan = (struct sr_json_scan){0};
+        return call->body.size;
+    }
+    return at;
+}
+
+/* Replenishes the stream window for the bytes consumed. */
+static void refill_window(struct rpc_call *call)
+{
+    struct rpc_connection *connection = call->connection;
+    int32_t received =
+        nghttp2_session_get_stream_effective_recv_data_length(connection->session, call->stream_id);
+    size_t held = call->body.size;
+    if (!call->is_paused && held > RPC_STREAM_WINDOW_BYTES / 2) {
+        held -= held < CREDIT_BYTES ? held : CREDIT_BYTES;
+    }
+    if (!call->half_closed && received > 0 && (size_t)received >= held + STREAM_REFILL_BYTES_MIN) {
+        nghttp2_submit_window_update(connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
+                                     received - (int32_t)held);
+        rpc_connection_mark_dirty(connection);
+    }
+}
+
+/* Reports the half-close, after all messages have been delivered. */
+static void end_messages(struct rpc_call *call)
+{
+    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
+    if (call->json != NULL && call->body.size == 0 && call->state == RPC_CALL_BODY) {
+        (void)dispatch_message(call, (struct sr_bytes){0}); /* an empty body is an empty message */
+        if (call->state == RPC_CALL_RESPONDED) {
+            return;
+        }
+    }
+    if (call->body.size > 0 || call->state == RPC_CALL_BODY) {
+        rpc_call_reject(call, SR_GRPC_UNKNOWN, call->body.size > 0 ? "unexpected EOF" : "EOF");
+        return;
+    }
+    call->half_close_reported = true;
+    handler->on_half_close(handler->arg, &call->call);
+}
+
+static void process_body(struct rpc_call *call)
+{
+    size_t taken = dispatch_messages(call);
+    if (call->state == RPC_CALL_RESPONDED) {
+        return;
+    }
+    sr_buf_consume(&call->body, taken);
+    sr_buf_trim(&call->body);
+    rpc_budget_set_buffered(call, call->body.size);
+    if (call->is_paused || call->body.size == 0) {
+        call->partial_ns = 0;
+    } else if (taken > 0 || call->partial_ns == 0) {
+        call->partial_ns = sr_clock_monotonic_ns();
+    }
+    refill_window(call);
+    if (call->half_closed && !call->half_close_reported && !call->is_paused) {
+        end_messages(call);
+    }
+}
+
+static void receive_stream(struct rpc_call *call, const uint8_t *data, size_t size)
+{
+    if (call->state == RPC_CALL_RESPONDED) {
+        return;
+    }
+    sr_buf_append(&call->body, data, size);
+    sr_check(call->body.size <= RPC_STREAM_WINDOW_BYTES + CREDIT_BYTES);
+    process_body(call);
+}
+
+static void half_close_stream(struct rpc_call *call)
+{
+    if (call->state != RPC_CALL_RESPONDED) {
+        call->half_closed = true;
+        process_body(call);
+    }
+}
+
+void rpc_stream_resume(struct sr_call *public_call)
+{
+    struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
+    sr_check(call->state == RPC_CALL_DISPATCHED && !call->is_delivering);
+    if (call->is_paused) {
+        call->is_paused = false;
+        process_body(call);
+    }
+}
+
+bool rpc_stream_is_timed_out(const struct rpc_call *call, uint64_t now_ns)
+{
+    return call->is_stream && call->state == RPC_CALL_DISPATCHED && call->partial_ns != 0 &&
+           now_ns - call->partial_ns > SR_HEAD_TIMEOUT_MS * UINT64_C(1000000);
+}
+
+/* ---- Frames ---- */
+
 int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
                      const uint8_t *data, size_t size, void *user_data)
 {
@@ -250,7 +455,7 @@ int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
         rpc_call_reject(call, sr_api_error_code(SR_API_TOO_MANY_REQUESTS),
                         sr_api_error_text(SR_API_TOO_MANY_REQUESTS));
     } else if (call != NULL && call->is_stream) {
-        rpc_stream_receive(call, data, size);
+        receive_stream(call, data, size);
     } else if (call != NULL && call->state == RPC_CALL_BODY && call->json != NULL) {
         rpc_web_receive(call, data, size);
     } else if (call != NULL && call->state == RPC_CALL_BODY) {
@@ -268,11 +473,11 @@ void rpc_request_refill(struct rpc_connection *connection)
     }
 }
 
-/* The client has ended its half. If the message is not complete, it never will be. */
+/* Handles END_STREAM from the client. An incomplete message is an error. */
 static void end_of_request(struct rpc_call *call)
 {
     if (call->is_stream) {
-        rpc_stream_half_close(call);
+        half_close_stream(call);
     } else if (call->state == RPC_CALL_BODY && call->json != NULL) {
         message_complete(call);
     } else if (call->state == RPC_CALL_BODY) {

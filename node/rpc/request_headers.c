@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The headers of a request: which ones we know, what we take from them, and what is wrong with
- * them.
+ * Parses and validates request headers.
  */
 #include <string.h>
 #include <strings.h>
@@ -62,7 +61,7 @@ static void parse_timeout(struct rpc_call *call, struct sr_bytes value)
     }
 }
 
-/* What is no number will not be kept to either, so the client has told nothing. */
+/* A value that is not a number is treated as an unknown length. */
 static void parse_content_length(struct rpc_call *call, struct sr_bytes value)
 {
     size_t length = 0;
@@ -86,8 +85,7 @@ static void parse_api_version(struct rpc_call *call, struct sr_bytes value)
     call->call.has_api_3_6 = strverscmp(text, "3.6") >= 0;
 }
 
-/* etcd's clients send a token as it is. Others, which know HTTP better than etcd, write "Bearer "
- * before it. */
+/* etcd clients send the bare token; generic HTTP clients prefix it with "Bearer ". */
 static void set_token(struct rpc_call *call, struct sr_bytes value)
 {
     static const char bearer[] = "Bearer ";
@@ -129,7 +127,7 @@ static void parse_request_tag(struct rpc_call *call, struct sr_bytes value)
 static const struct known_header {
     const char *name;
     void (*parse)(struct rpc_call *call, struct sr_bytes value);
-    bool is_metadata; /* of gRPC, and not of HTTP */
+    bool is_metadata; /* gRPC metadata rather than an HTTP header */
 } known_headers[] = {
     {":path", parse_path, false},
     {":method", parse_method, false},
@@ -145,7 +143,7 @@ static const struct known_header {
     {"strongroom-request-tag", parse_request_tag, true},
 };
 
-/* etcd's gateway has metadata behind a prefix. */
+/* Accepts the prefix that etcd's gateway uses for metadata. */
 static const struct known_header *find_header(struct sr_bytes name)
 {
     static const char prefix[] = "grpc-metadata-";
@@ -175,7 +173,7 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
     if (call == NULL) {
         return 0;
     }
-    call->header_bytes += name_size + value_size + 32; /* as RFC 9113, 6.5.2 counts */
+    call->header_bytes += name_size + value_size + 32; /* RFC 9113, 6.5.2 */
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
         return 0;
     }

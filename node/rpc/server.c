@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * All loops together: it opens them with the acceptor, runs each on a thread, and drains and stops
- * them. The loops get their orders as messages, so nothing here waits for a lock that a loop holds.
+ * Opens, starts, drains, and stops the loops of a server. Commands reach the loops as messages, so
+ * nothing here waits for a lock that a loop holds.
  */
 
 #include "base/alloc.h"

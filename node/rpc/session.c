@@ -1,26 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Sets up nghttp2 as the server of a gRPC connection: its limits, its callbacks and its first
- * SETTINGS.
+ * Configures the nghttp2 server session of a connection: limits, callbacks, and initial SETTINGS.
  */
 #include <string.h>
 
 #include "base/check.h"
 #include "node/rpc/internal.h"
 
-/* How many streams a client may reset, in a burst and then in each second. More are taken for an
- * attack (CVE-2023-44487). Cancelled calls are resets, too, so the limit is high. */
+/* Rate limit for stream resets, against the Rapid Reset attack (CVE-2023-44487). Canceled calls are
+ * also resets, so the limit is high. */
 #define RESETS_BURST      4096
 #define RESETS_PER_SECOND 1024
-/* How many odd frames nghttp2 accepts, in a burst and then in each second. The limit is high: it is
- * only for clients that never stop, because we stop reading from a client that does not read. */
+/* Rate limit for suspicious frames. It can be high, because reading pauses anyway for a client that
+ * does not read. */
 #define GLITCH_BURST        65536
 #define GLITCHES_PER_SECOND 8192
-/* How many answers to PING and SETTINGS may wait when the client does not read. */
+/* How many PING and SETTINGS acknowledgments may be queued for a client that does not read. */
 #define ACKS_WAITING_MAX 1000
 #define SETTINGS_MAX     32
-/* More streams than the memory budget admits (budget_calls.c). At the advertised limit, clients
- * queue their calls without an error, so they must never reach it. */
+/* More streams than the memory budget admits (budget.c). At the advertised limit, clients queue
+ * their calls without an error, so they must never reach it. */
 #define STREAMS_ADVERTISED (1 << 20)
 
 const uint8_t rpc_drain_ping[8] = {'s', 'r', '-', 'd', 'r', 'a', 'i', 'n'};
@@ -70,7 +69,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
 
 static void set_options(nghttp2_option *option)
 {
-    /* Common clients send a malformed :authority. request.c checks what matters. */
+    /* Common clients send a malformed :authority. request_headers.c validates the headers. */
     nghttp2_option_set_no_http_messaging(option, 1);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
@@ -108,7 +107,7 @@ static int submit_settings(nghttp2_session *session)
                                                  SR_CONNECTION_BODY_BYTES_MAX);
 }
 
-/* Returns 0 or nghttp2's error. *ret is the caller's to delete, also after an error. */
+/* Returns 0 or an nghttp2 error. The caller deletes *ret, even on error. */
 static int open_session(struct rpc_connection *connection, nghttp2_session_callbacks *callbacks,
                         nghttp2_option *option, nghttp2_session **ret)
 {
@@ -135,7 +134,8 @@ int rpc_session_new(struct rpc_connection *connection, nghttp2_session **ret, st
     nghttp2_session_callbacks_del(callbacks);
     if (failure != 0) {
         nghttp2_session_del(session);
-        return sr_err_set(err, SR_LIMIT, "HTTP/2 session: %s", nghttp2_strerror(failure));
+        return sr_err_set(err, SR_LIMIT, "failed to create an HTTP/2 session: %s",
+                          nghttp2_strerror(failure));
     }
     *ret = session;
     return SR_OK;

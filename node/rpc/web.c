@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Answers without gRPC, in the words of etcd's JSON gateway:
+ * Handles requests that are not gRPC. A GET requests a page. A POST under /v3 is a JSON call
+ * (decision 0048), which is converted to protobuf and then handled like any other. Responses use
+ * the formats of etcd's JSON gateway:
  *
- *   one message     {"header":...}                                                with its length
- *   an error        {"error":"...","code":5,"message":"..."}                      with its length
- *   a stream        {"result":{...}} and a newline for each message; {"error":{...}} if it fails
+ *    unary    {"header":...}, with a content length
+ *    error    {"error":"...","code":5,"message":"..."}, with a content length
+ *    stream   {"result":{...}} and a newline for each message; {"error":{...}} on failure
  *
- * HTTP/2 frames what has no length. On HTTP/1.1 it goes in chunks, which are made here: clients
- * rely on it that a chunk is one whole message.
+ * On HTTP/1.1, a response without a length is chunked here, because clients expect each chunk to be
+ * exactly one message.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,10 +25,10 @@
 #include "proto/from_json.h"
 
 #define JSON "application/json"
-/* A larger answer is written in pieces of this size, while the client takes it. */
+/* A larger response is converted in fragments of this size, as the client reads it. */
 #define FRAGMENT_BYTES ((size_t)256 * 1024)
 
-/* How HTTP names the errors of gRPC. */
+/* The HTTP status for each gRPC code. */
 static const char *const http_statuses[SR_RPC_CODES] = {
     [SR_GRPC_OK] = "200",
     [SR_GRPC_CANCELLED] = "408",
@@ -47,7 +49,7 @@ static const char *const http_statuses[SR_RPC_CODES] = {
     [SR_GRPC_UNAUTHENTICATED] = "401",
 };
 
-/* ---- The head ---- */
+/* ---- Headers ---- */
 
 #define HEADERS_MAX 9
 
@@ -56,14 +58,14 @@ struct head {
     size_t count;
 };
 
-/* @value must live until the head is submitted. */
+/* @value must stay valid until the headers are submitted. */
 static void add_header(struct head *head, const char *name, const char *value)
 {
     sr_check(head->count < HEADERS_MAX);
     head->headers[head->count++] = rpc_copied_header(name, sr_bytes_of(value));
 }
 
-/* @read NULL: there is no body. @length SIZE_MAX: it is not known. */
+/* @read is NULL if there is no body; @length is SIZE_MAX if unknown. */
 static void begin_response(struct rpc_call *call, const char *status, const char *type,
                            size_t length, nghttp2_data_source_read_callback read)
 {
@@ -99,7 +101,7 @@ static void begin_response(struct rpc_call *call, const char *status, const char
                                                          read == NULL ? NULL : &provider));
 }
 
-/* ---- Answers that are complete ---- */
+/* ---- Responses of known length ---- */
 
 static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t size,
                          uint32_t *data_flags, nghttp2_data_source *source, void *user_data)
@@ -115,7 +117,7 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *o
     return (ssize_t)taken;
 }
 
-/* Send what is in the reply of a call that has been left. */
+/* Sends the reply buffer of a finished call. */
 static void send_reply(struct rpc_call *call, const char *status, const char *type)
 {
     size_t size = call->reply.size;
@@ -124,8 +126,9 @@ static void send_reply(struct rpc_call *call, const char *status, const char *ty
     begin_response(call, status, type, size, has_body ? read_body : NULL);
 }
 
-void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
-                     struct sr_buf *body)
+/* Responds with @body, taking it over. @status and @type must be string literals. */
+static void respond(struct rpc_call *call, const char *status, const char *type,
+                    struct sr_buf *body)
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
     rpc_call_finish(call);
@@ -136,14 +139,14 @@ void rpc_web_respond(struct rpc_call *call, const char *status, const char *type
     send_reply(call, status, type);
 }
 
-void rpc_web_respond_text(struct rpc_call *call, const char *status, const char *text)
+static void respond_text(struct rpc_call *call, const char *status, const char *text)
 {
     struct sr_buf body = {0};
     sr_buf_append(&body, text, strlen(text));
-    rpc_web_respond(call, status, "text/plain; charset=utf-8", &body);
+    respond(call, status, "text/plain; charset=utf-8", &body);
 }
 
-/* etcd has one form for calls with one answer, and another for streams. */
+/* etcd uses different error formats for unary and streaming calls. */
 static void put_error(struct rpc_call *call, enum sr_grpc_code code, const char *text,
                       struct sr_buf *out)
 {
@@ -168,13 +171,13 @@ void rpc_web_fail(struct rpc_call *call, const char *status, enum sr_grpc_code c
                   const char *text)
 {
     sr_buf_clear(&call->reply);
-    if (code != SR_GRPC_OK) { /* a stream without any message ends well, too */
+    if (code != SR_GRPC_OK) { /* an empty stream can finish with OK */
         put_error(call, code, text, &call->reply);
     }
     send_reply(call, status[0] == '2' ? http_statuses[code] : status, JSON);
 }
 
-/* ---- What has no length beforehand ---- */
+/* ---- Responses of unknown length ---- */
 
 #define CHUNK_HEAD "00000000\r\n"
 
@@ -184,7 +187,7 @@ static bool is_chunked(const struct rpc_call *call)
     return http1 != NULL && http1->has_chunks;
 }
 
-/* Returns where the chunk begins. */
+/* Returns the offset of the chunk's data. */
 static size_t begin_chunk(const struct rpc_call *call, struct sr_buf *out)
 {
     if (is_chunked(call)) {
@@ -240,13 +243,13 @@ void rpc_web_begin_stream(struct rpc_call *call, nghttp2_data_source_read_callba
     begin_response(call, "200", JSON, SIZE_MAX, read);
 }
 
-/* ---- One large message: call->reply has it packed ---- */
+/* ---- Large unary responses: call->reply holds the protobuf ---- */
 
 struct rpc_download {
     struct sr_to_json writer;
     struct sr_buf fragment;
-    size_t taken; /* of the piece */
-    bool is_last; /* the piece */
+    size_t taken; /* bytes of the fragment already sent */
+    bool is_last; /* this is the last fragment */
 };
 
 void rpc_download_free(struct rpc_download *download)
@@ -294,7 +297,7 @@ static ssize_t read_download(nghttp2_session *session, int32_t stream_id, uint8_
     return (ssize_t)taken;
 }
 
-/* ---- The operations of a call ---- */
+/* ---- Call operations ---- */
 
 static void reply_json(struct sr_call *public_call, struct sr_buf *message)
 {
@@ -327,18 +330,18 @@ const struct sr_call_operations rpc_web_operations = {.reply = reply_json,
                                                       .resume = rpc_stream_resume,
                                                       .has_space = rpc_stream_has_space};
 
-/* Bytes in base64 take a third more. The rest is room for names and brackets. */
+/* ---- Routing ---- */
+
+/* Base64 adds a third. The rest allows for field names and punctuation. */
 #define JSON_BYTES_OF(bytes)  ((size_t)(bytes) / 3 * 4 + (size_t)64 * 1024)
 #define STREAM_JSON_BYTES_MAX ((size_t)SR_STREAM_MESSAGE_BYTES_MAX / 3 * 4 + 1024)
-
-/* ---- The head ---- */
 
 static const char *status_text(unsigned status)
 {
     return status == 200 ? "200" : status == 403 ? "403" : status == 503 ? "503" : "500";
 }
 
-/* Answer with the page of the service that @call asks for. */
+/* Responds with the requested page. */
 static void respond_with_page(struct rpc_call *call)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
@@ -356,16 +359,16 @@ static void respond_with_page(struct rpc_call *call)
     /* Clients read /version to choose a protocol before they log in. */
     if (!call->connection->loop->rpc->is_admin && page.is_anonymous &&
         strcmp(path, "/version") != 0) {
-        rpc_web_respond_text(call, "403", "a client certificate is required\n");
+        respond_text(call, "403", "a client certificate is required\n");
         return;
     }
     bool found = handler->on_page != NULL && handler->on_page(handler->arg, &page);
     if (!found) {
-        rpc_web_respond_text(call, "404", "404 page not found\n");
+        respond_text(call, "404", "404 page not found\n");
     } else if (call->method == RPC_GET || call->method == RPC_HEAD || page.status == 403) {
-        rpc_web_respond(call, status_text(page.status), page.type, &page.body);
+        respond(call, status_text(page.status), page.type, &page.body);
     } else {
-        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
+        respond_text(call, "405", "Method Not Allowed\n");
     }
     sr_buf_close(&page.body);
 }
@@ -385,22 +388,22 @@ bool rpc_web_begin(struct rpc_call *call)
     }
     call->json = sr_gateway_find(sr_bytes_of(path));
     if (call->method == RPC_OPTIONS) {
-        rpc_web_respond(call, "200", "application/json", &nothing);
+        respond(call, "200", "application/json", &nothing);
     } else if (call->json != NULL && call->method != RPC_POST) {
-        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
+        respond_text(call, "405", "Method Not Allowed\n");
     } else if (call->json != NULL) {
         call->call.path = call->json->path;
         call->call.operations = &rpc_web_operations;
         return false;
     } else if (is_below_v3(path)) {
-        rpc_web_respond_text(call, "404", "Not Found\n");
+        respond_text(call, "404", "Not Found\n");
     } else {
         respond_with_page(call);
     }
     return true;
 }
 
-/* ---- The one message of a call ---- */
+/* ---- Unary requests ---- */
 
 static void reject_too_large(struct rpc_call *call, size_t size, size_t size_max)
 {
@@ -444,7 +447,7 @@ bool rpc_web_unpack(struct rpc_call *call, struct sr_bytes json, struct sr_buf *
     return true;
 }
 
-/* ---- The messages of a stream ---- */
+/* ---- Streaming requests ---- */
 
 bool rpc_web_next_value(struct rpc_call *call, size_t at, struct sr_bytes *ret)
 {

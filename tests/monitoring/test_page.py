@@ -42,7 +42,7 @@ def page(there):
 def test_a_healthy_cluster_for_eyes_and_screen_readers(there, page):
     assert page.value("[...document.querySelectorAll('.curve')].map(path => path.getBBox().width > 0)") == [True] * 3
     version = json.loads(there.page(there.nodes[0], "status"))["version"]
-    page.wait(rf"Healthy\s+1 zone may be lost(.*{version}, feature){{3}}.*proven restore\s+\d+ \w+ ago.*82\d days left")
+    page.wait(rf"Healthy\s+Tolerates 1 zone failure(.*{version}, feature){{3}}.*successful restore test\s+\d+ \w+ ago.*82\d days left")
     page.wait(rf"{there.cluster.wait_leader().name}\s+leader")
     tree = [(node["role"]["value"], node.get("name", {}).get("value"))
             for node in page.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"] if not node["ignored"]]
@@ -77,13 +77,13 @@ def test_a_leader_without_news_of_a_majority_is_not_healthy(there, page):
 
 def test_a_cluster_that_falls_apart_on_a_phone_in_the_dark(there, page):
     there.nodes[2].kill()
-    page.wait("Needs attention.*No zone may be lost.*n3 is down")
+    page.wait("Needs attention.*Cannot tolerate a zone failure.*n3 is down")
     page.device(320, "dark")
     assert max(map(int, re.findall(r"\d+", page.value("getComputedStyle(document.body).backgroundColor")))) < 50
     page.picture("page-phone")
     there.nodes[1].kill()
     page.wait("No leader")
     there.nodes[0].kill()
-    page.wait("This node does not answer")
+    page.wait("This node is not responding")
     there.cluster.start()
-    page.wait("1 zone may be lost")
+    page.wait("Tolerates 1 zone failure")

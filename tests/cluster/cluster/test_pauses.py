@@ -101,7 +101,7 @@ def test_a_leader_whose_disk_does_not_answer_makes_way(disks):
         wait_for(lambda: any(node.status().leader == node.status().header.member_id
                              for node in disks.nodes if node is not leader), "another leader")
         wait_for(lambda: admin(leader, "/readyz")[0] == 503, "it to say that it is not ready")
-        wait_for(lambda: "the disk does not answer" in admin(leader, "/readyz")[1], "the reason")
+        wait_for(lambda: "disk write stalled" in admin(leader, "/readyz")[1], "the reason")
         assert admin(leader, "/livez")[0] == 200
         workload.wait_writes(100)
         assert write_is_refused(leader)  # at once: the client asks another

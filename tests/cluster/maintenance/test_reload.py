@@ -48,7 +48,7 @@ def test_settings_take_effect(node):
         configure(node, {})
         node.process.send_signal(signal.SIGHUP)
         wait_for(lambda: 'changed="client.max_connections log.level"' in node.log(), "the reload")
-        assert can_call(node) and "connections refused" not in node.log()
+        assert can_call(node) and "connections rejected" not in node.log()
 
 
 def test_the_audit_begins_and_tells_of_reloads(node):

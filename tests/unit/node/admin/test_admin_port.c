@@ -167,7 +167,7 @@ static void test_quarantined(void **state)
     assert_int_equal(request("GET", "/livez"), 200);
     assert_int_equal(request("GET", "/readyz"), 503);
     assert_string_equal(body(),
-                        "[-]replica failed: its state differs from that of the other members\n");
+                        "[-]replica failed: quarantined: state has diverged from the other members\n");
     assert_int_equal(request("GET", "/health"), 503);
     assert_string_equal(body(), "{\"health\":\"false\",\"reason\":\"ALARM CORRUPT\"}\n");
     fake.overview.quarantined = false; /* somebody else is */

@@ -207,7 +207,7 @@ static void bad_requests(void **state)
         {{.name = "grpc-encoding", .value = "gzip", .body = compressed, .size = 6},
          200,
          13,
-         "grpc: received message after decompression: not what its encoding says"},
+         "grpc: received message after decompression: invalid compressed data"},
         {{.body = strange, .size = 6}, 200, 13, "grpc: received unexpected payload format 7"},
     };
     struct test_client client;
