@@ -85,15 +85,3 @@ bool sr_schedule_due(const struct sr_schedule *schedule, uint64_t started_ms, ui
 {
     return started_ms == 0 || started_ms < sr_schedule_last(schedule, now_ms);
 }
-
-unsigned sr_schedule_missed(const struct sr_schedule *schedule, uint64_t started_ms,
-                            uint64_t now_ms, unsigned max)
-{
-    unsigned count = 0;
-    uint64_t time_ms = sr_schedule_last(schedule, now_ms);
-    while (count < max && started_ms < time_ms) {
-        count++;
-        time_ms = sr_schedule_last(schedule, time_ms - 1);
-    }
-    return count;
-}

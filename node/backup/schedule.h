@@ -34,8 +34,5 @@ uint64_t sr_schedule_next(const struct sr_schedule *schedule, uint64_t now_ms);
 /* Whether a backup is due at @now_ms if the last successful one started at @started_ms (0: there is
  * none, so one is due). */
 bool sr_schedule_due(const struct sr_schedule *schedule, uint64_t started_ms, uint64_t now_ms);
-/* How many scheduled times are in (@started_ms, @now_ms], at most @max. */
-unsigned sr_schedule_missed(const struct sr_schedule *schedule, uint64_t started_ms,
-                            uint64_t now_ms, unsigned max);
 
 #endif

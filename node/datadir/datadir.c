@@ -64,16 +64,6 @@ static int generate_incarnation(uint64_t *ret, struct sr_err *err)
     return SR_OK;
 }
 
-/* The first versions drew no incarnation. */
-static int complete_format(struct sr_datadir *dir, struct sr_err *err)
-{
-    if (dir->incarnation != 0) {
-        return SR_OK;
-    }
-    int status = generate_incarnation(&dir->incarnation, err);
-    return status == SR_OK ? sr_format_write(dir, err) : status;
-}
-
 /* Checks that @dir, as its files describe it, is that of the node in @config. */
 static int check_identity(const struct sr_datadir *dir, const struct sr_config *config,
                           struct sr_err *err)
@@ -188,8 +178,6 @@ static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, 
     status = inspect(dir, config, err);
     if (status == SR_NOT_FOUND) {
         status = initialize(dir, config, path, master_keys->keys[0], err);
-    } else if (status == SR_OK) {
-        status = complete_format(dir, err);
     }
     /* A process that died may have replaced the keyring without a sync. */
     status = status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;

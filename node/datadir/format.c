@@ -17,13 +17,11 @@
 #include "base/file.h"
 #include "proto/level.h"
 
-#define PATH_BYTES (PATH_MAX + 8) /* the kernel rejects a path that was truncated */
-/* The value of the field "removed". A lower one does not count. */
-#define REMOVED_PERMANENTLY 2
-#define FORMAT_NUMBER       2
-#define FORMAT_TEXT_MAX     1024
-#define NAME_FIELD          "\ncluster_name="
-#define CHECKSUM_LINE       "crc32=%08" PRIx32
+#define PATH_BYTES      (PATH_MAX + 8) /* the kernel rejects a path that was truncated */
+#define FORMAT_NUMBER   2
+#define FORMAT_TEXT_MAX 1024
+#define NAME_FIELD      "\ncluster_name="
+#define CHECKSUM_LINE   "crc32=%08" PRIx32
 
 int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
 {
@@ -36,7 +34,7 @@ int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
              "cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nincarnation=%016" PRIx64 NAME_FIELD
              "%.63s\nremoved=%d\nstarted=%d\n",
              FORMAT_NUMBER, dir->compatible, dir->cluster_id, dir->member_id, dir->incarnation,
-             dir->cluster_name, dir->removed ? REMOVED_PERMANENTLY : 0, dir->started);
+             dir->cluster_name, dir->removed, dir->started);
     size_t size = strlen(text);
     for (size_t i = 0; i < dir->initial.count; i++) {
         size += (size_t)snprintf(text + size, sizeof(text) - size, "initial%zu=%016" PRIx64 "\n", i,
@@ -114,7 +112,7 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
     uint64_t format = 0;
     uint64_t incompatible = 0;
     uint64_t started = 0;
-    uint64_t removed = 0; /* absent in directories of version 0.1 */
+    uint64_t removed = 0;
     if (strncmp(text, title, strlen(title)) != 0 || !read_field(text, "format", 10, &format)) {
         return sr_err_set(err, SR_FORMAT, "%s/format is not a Strongroom format file", dir->path);
     }
@@ -129,7 +127,8 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
         !read_field(text, "incompatible", 16, &incompatible) ||
         !read_field(text, "cluster", 16, &dir->cluster_id) ||
         !read_field(text, "member", 16, &dir->member_id) ||
-        !read_field(text, "started", 10, &started)) {
+        !read_field(text, "incarnation", 16, &dir->incarnation) || dir->incarnation == 0 ||
+        !read_field(text, "removed", 10, &removed) || !read_field(text, "started", 10, &started)) {
         return sr_err_set(err, SR_CORRUPT, "%s/format is truncated or corrupt", dir->path);
     }
     if (format < FORMAT_NUMBER) {
@@ -142,10 +141,7 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
                           dir->path, incompatible);
     }
     dir->started = started != 0;
-    dir->removed = read_field(text, "removed", 10, &removed) && removed >= REMOVED_PERMANENTLY;
-    if (!read_field(text, "incarnation", 16, &dir->incarnation)) {
-        dir->incarnation = 0;
-    }
+    dir->removed = removed != 0;
     read_initial(text, &dir->initial);
     const char *name = strstr(text, NAME_FIELD);
     name = name == NULL ? "?" : name + strlen(NAME_FIELD);

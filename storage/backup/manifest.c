@@ -12,7 +12,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/encryption/curves.h"
@@ -79,9 +78,6 @@ static bool is_text(const char *text)
 
 static int check_format(uint32_t format, uint32_t incompatible, struct sr_err *err)
 {
-    if (format < SR_MANIFEST_FORMAT) {
-        return sr_err_set(err, SR_FORMAT, "the backup was " SR_OLD_FORMAT_HINT);
-    }
     if (format != SR_MANIFEST_FORMAT || incompatible != 0) {
         return sr_err_set(
             err, SR_FORMAT,

@@ -26,7 +26,7 @@
 #include "storage/backup/archive_digest.h"
 #include "storage/encryption/archive_key.h"
 
-#define SR_MANIFEST_FORMAT         2
+#define SR_MANIFEST_FORMAT         1
 #define SR_MANIFEST_HASH_BYTES     32
 #define SR_MANIFEST_KEPT_MAX       1024  /* links to earlier full backups */
 #define SR_MANIFEST_GROUPS_MAX     65536 /* 512 GiB in groups of 8 MiB */

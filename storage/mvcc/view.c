@@ -247,11 +247,6 @@ int64_t sr_view_compact_revision(const struct sr_view *view)
     return view->state.compact_revision;
 }
 
-uint64_t sr_view_applied_index(const struct sr_view *view)
-{
-    return view->state.applied_index;
-}
-
 int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revision,
                    struct sr_version *ret_version)
 {

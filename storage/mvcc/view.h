@@ -18,7 +18,6 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
 void sr_view_close(struct sr_view *view); /* accepts NULL */
 int64_t sr_view_revision(const struct sr_view *view);
 int64_t sr_view_compact_revision(const struct sr_view *view);
-uint64_t sr_view_applied_index(const struct sr_view *view);
 
 /* A Range request that is executed in batches. Each batch has its own view, but all read at one
  * revision. Candidates, count, filters, sort, and limit work as in etcd (docs/api.md). */

@@ -104,52 +104,27 @@ int sr_snapshot_requests_find(struct sr_store *store, struct sr_view *view, int6
     return status;
 }
 
-/* The numbers of the first and the last request in the table. SR_NOT_FOUND: it is empty. */
-static int read_ends(struct sr_store *store, struct sr_view *view, uint64_t *ret_first,
-                     uint64_t *ret_last, struct sr_err *err)
-{
-    MDB_cursor *cursor;
-    MDB_val first;
-    MDB_val last;
-    MDB_val data;
-    int status = mdb_cursor_open(view->txn, store->lmdb.request, &cursor);
-
-    if (status != 0) {
-        return sr_lmdb_failed(status, "read deduplication entries", err);
-    }
-    status = mdb_cursor_get(cursor, &first, &data, MDB_FIRST);
-    if (status == 0) {
-        status = mdb_cursor_get(cursor, &last, &data, MDB_LAST);
-    }
-    mdb_cursor_close(cursor);
-    if (status == MDB_NOTFOUND) {
-        return SR_NOT_FOUND;
-    }
-    if (status != 0) {
-        return sr_lmdb_failed(status, "read deduplication entries", err);
-    }
-    if (first.mv_size != SR_REQUEST_KEY_BYTES || last.mv_size != SR_REQUEST_KEY_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "deduplication entry: invalid size");
-    }
-    *ret_first = sr_get_u64(first.mv_data);
-    *ret_last = sr_get_u64(last.mv_data);
-    return SR_OK;
-}
-
 int sr_snapshot_requests_retained(struct sr_store *store, struct sr_view *view,
                                   const struct sr_request_clock *clock, uint64_t *ret_first,
                                   uint64_t *ret_count, struct sr_err *err)
 {
-    uint64_t first = 0;
-    uint64_t last = 0;
-    int status = read_ends(store, view, &first, &last, err);
+    MDB_cursor *cursor = NULL;
+    MDB_val key;
+    MDB_val data;
+    int code = mdb_cursor_open(view->txn, store->lmdb.request, &cursor);
 
+    code = code == 0 ? mdb_cursor_get(cursor, &key, &data, MDB_LAST) : code;
+    mdb_cursor_close(cursor);
     *ret_first = clock->first;
     *ret_count = 0;
-    if (status != SR_OK) {
-        return status == SR_NOT_FOUND ? SR_OK : status;
+    if (code != 0) {
+        return code == MDB_NOTFOUND ? SR_OK
+                                    : sr_lmdb_failed(code, "read deduplication entries", err);
     }
-    /* Expired entries may not have been deleted yet. */
+    if (key.mv_size != SR_REQUEST_KEY_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "deduplication entry: invalid size");
+    }
+    uint64_t last = sr_get_u64(key.mv_data); /* may have expired without being deleted yet */
     *ret_count = last < clock->first ? 0 : last - clock->first + 1;
     return SR_OK;
 }

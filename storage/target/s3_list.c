@@ -24,7 +24,7 @@ struct entry {
 };
 
 struct page {
-    const char *const *containers; /* element names that are entries; NULL-terminated */
+    const char *containers[3]; /* the XML elements that are entries; NULL-terminated */
     struct entry *entries;
     size_t count, capacity;
     struct entry current;
@@ -44,9 +44,7 @@ static void page_clear(struct page *page)
     }
     sr_free(page->entries);
     sr_free(page->current.key);
-    const char *const *containers = page->containers;
-    memset(page, 0, sizeof(*page));
-    page->containers = containers;
+    *page = (struct page){.containers = {page->containers[0], page->containers[1]}};
 }
 
 static bool is_container(const struct page *page, const char *name)
@@ -151,6 +149,67 @@ static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, 
     return status;
 }
 
+/* ---- Pagination ---- */
+
+/* One of the three S3 list operations. Signing needs the query's parameters sorted by name. */
+struct operation {
+    const char *key_marker; /* the parameters that continue a truncated list */
+    const char *id_marker;  /* NULL: there is none */
+    const char *selector;   /* the parameter without a value that selects the operation */
+};
+
+static const struct operation list_objects = {"continuation-token", NULL, NULL};
+static const struct operation list_versions = {"key-marker", "version-id-marker", "versions"};
+static const struct operation list_uploads = {"key-marker", "upload-id-marker", "uploads"};
+
+struct listing {
+    struct sr_s3 *s3;
+    const struct operation *operation;
+    const char *prefix; /* within the target */
+    unsigned pages;
+    struct page page;
+};
+
+/* Reads the next page. Returns false, having freed the page, at the end of the list or once
+ * *@status is an error. */
+static bool next_page(struct listing *listing, int *status, struct sr_err *err)
+{
+    const struct operation *operation = listing->operation;
+    struct page *page = &listing->page;
+    if (*status == SR_OK && page->truncated && listing->pages == PAGES_MAX) {
+        *status = sr_err_set(err, SR_FORMAT, "the list has more than %d pages", PAGES_MAX);
+    }
+    if (*status != SR_OK || (listing->pages++ > 0 && !page->truncated)) {
+        page_clear(page);
+        return false;
+    }
+    struct sr_buf query = {0};
+    if (page->truncated) {
+        add_parameter(&query, operation->key_marker, page->next_key);
+    }
+    if (operation == &list_objects) {
+        add_parameter(&query, "list-type", "2");
+    }
+    add_parameter(&query, "prefix", listing->s3->prefix);
+    sr_s3_encode(&query, listing->prefix, false);
+    if (page->truncated && operation->id_marker != NULL) {
+        add_parameter(&query, operation->id_marker, page->next_id);
+    }
+    if (operation->selector != NULL) {
+        add_parameter(&query, operation->selector, "");
+    }
+    *status = read_page(listing->s3, &query, page, err);
+    if (operation == &list_uploads && page->is_no_such_upload) {
+        *status = SR_OK; /* rclone: the bucket has never had an upload */
+    } else if (*status == SR_OK && operation == &list_versions && page->lists_objects) {
+        *status = sr_err_set(err, SR_FORMAT, "the server lists objects instead");
+    }
+    if (*status != SR_OK) {
+        page_clear(page);
+    }
+    return *status == SR_OK;
+}
+
 /* ---- Objects ---- */
 
 /* The name of @key within the target; NULL: it is not one of ours. */
@@ -161,57 +220,31 @@ static const char *name_of(const struct sr_s3 *s3, const char *key)
                                                                                       : NULL;
 }
 
-/* Filters again, because some servers ignore the prefix. */
-static int emit_entries(const struct sr_s3 *s3, const struct page *page, const char *prefix,
-                        sr_target_each_cb each, void *arg, struct sr_err *err)
+/* Calls @each for the objects of @listing, filtered again in case the server ignores the prefix. */
+static int list(struct listing *listing, sr_target_each_cb each, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
-    for (size_t i = 0; i < page->count && status == SR_OK; i++) {
-        const struct entry *entry = &page->entries[i];
-        const char *name = name_of(s3, entry->key);
-        if (name != NULL && strncmp(name, prefix, strlen(prefix)) == 0) {
-            struct sr_target_object object = {.size = entry->size, .modified_ms = entry->when_ms};
-            snprintf(object.name, sizeof(object.name), "%s", name);
-            status = each(arg, &object, err);
+    while (next_page(listing, &status, err)) {
+        for (size_t i = 0; i < listing->page.count && status == SR_OK; i++) {
+            const struct entry *entry = &listing->page.entries[i];
+            const char *name = name_of(listing->s3, entry->key);
+            if (name != NULL && strncmp(name, listing->prefix, strlen(listing->prefix)) == 0) {
+                struct sr_target_object object = {.size = entry->size,
+                                                  .modified_ms = entry->when_ms};
+                snprintf(object.name, sizeof(object.name), "%s", name);
+                status = each(arg, &object, err);
+            }
         }
     }
     return status;
 }
 
-static char *full_prefix(const struct sr_s3 *s3, const char *prefix)
-{
-    size_t size = strlen(s3->prefix) + strlen(prefix) + 1;
-    char *out = sr_alloc(size);
-    (void)snprintf(out, size, "%s%s", s3->prefix, prefix);
-    return out;
-}
-
 int sr_s3_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                struct sr_err *err)
 {
-    static const char *const containers[] = {"Contents", NULL};
-    struct sr_s3 *s3 = sr_s3_of(target);
-    struct page *page = sr_zalloc(sizeof(*page));
-    char *key_prefix = full_prefix(s3, prefix);
-    page->containers = containers;
-    int status = SR_OK;
-    unsigned pages = 0;
-    do {
-        struct sr_buf query = {0};
-        if (page->truncated) {
-            add_parameter(&query, "continuation-token", page->next_key);
-        }
-        add_parameter(&query, "list-type", "2");
-        add_parameter(&query, "prefix", key_prefix);
-        status = read_page(s3, &query, page, err);
-        if (status == SR_OK) {
-            status = emit_entries(s3, page, prefix, each, arg, err);
-        }
-    } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
-    page_clear(page);
-    sr_free(page);
-    sr_free(key_prefix);
-    return status;
+    struct listing listing = {sr_s3_of(target), &list_objects, prefix,
+                              .page.containers = {"Contents"}};
+    return list(&listing, each, arg, err);
 }
 
 /* ---- Versions ---- */
@@ -233,69 +266,29 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
     return status;
 }
 
-/* Read the page of versions that follows @page. @key_prefix: the prefix within the bucket. */
-static int read_versions(struct sr_s3 *s3, const char *key_prefix, struct page *page,
-                         struct sr_err *err)
-{
-    struct sr_buf query = {0};
-    if (page->truncated) {
-        add_parameter(&query, "key-marker", page->next_key);
-    }
-    add_parameter(&query, "prefix", key_prefix);
-    if (page->truncated) {
-        add_parameter(&query, "version-id-marker", page->next_id);
-    }
-    add_parameter(&query, "versions", "");
-    int status = read_page(s3, &query, page, err);
-    return status == SR_OK && page->lists_objects
-               ? sr_err_set(err, SR_FORMAT, "the server lists objects instead")
-               : status;
-}
-
 int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                         void *arg, struct sr_err *err)
 {
-    static const char *const containers[] = {"Version", NULL};
-    struct sr_s3 *s3 = sr_s3_of(target);
-    if (sr_s3_is_unversioned(s3)) {
-        return sr_s3_list(target, prefix, each, arg, err);
-    }
-    struct page *page = sr_zalloc(sizeof(*page));
-    char *key_prefix = full_prefix(s3, prefix);
-    page->containers = containers;
-    int status = SR_OK;
-    unsigned pages = 0;
-    do {
-        status = ++pages < PAGES_MAX ? read_versions(s3, key_prefix, page, err)
-                                     : sr_err_set(err, SR_FORMAT, "the list has too many pages");
-        status = status == SR_OK ? emit_entries(s3, page, prefix, each, arg, err) : status;
-    } while (status == SR_OK && page->truncated);
-    page_clear(page);
-    sr_free(page);
-    sr_free(key_prefix);
-    return status;
+    struct listing listing = {sr_s3_of(target), &list_versions, prefix,
+                              .page.containers = {"Version"}};
+    return sr_s3_is_unversioned(listing.s3) ? sr_s3_list(target, prefix, each, arg, err)
+                                            : list(&listing, each, arg, err);
 }
 
 int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count, struct sr_err *err)
 {
-    static const char *const containers[] = {"Version", "DeleteMarker", NULL};
-    struct page *page = sr_zalloc(sizeof(*page));
-    char *key_prefix = full_prefix(s3, name);
-    page->containers = containers;
+    struct listing listing = {s3, &list_versions, name,
+                              .page.containers = {"Version", "DeleteMarker"}};
     int status = SR_OK;
-    unsigned pages = 0;
-    do {
-        status = read_versions(s3, key_prefix, page, err);
-        for (size_t i = 0; i < page->count && status == SR_OK; i++) {
-            if (strcmp(page->entries[i].key, key_prefix) == 0) {
-                status = remove_version(s3, name, page->entries[i].id, err);
+    while (next_page(&listing, &status, err)) {
+        for (size_t i = 0; i < listing.page.count && status == SR_OK; i++) {
+            const char *listed = name_of(s3, listing.page.entries[i].key);
+            if (listed != NULL && strcmp(listed, name) == 0) {
+                status = remove_version(s3, name, listing.page.entries[i].id, err);
                 *ret_count += status == SR_OK;
             }
         }
-    } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
-    page_clear(page);
-    sr_free(page);
-    sr_free(key_prefix);
+    }
     return status;
 }
 
@@ -333,32 +326,11 @@ static int clean_page(struct sr_s3 *s3, const struct page *page, uint64_t before
 int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,
                 uint64_t *ret_count, struct sr_err *err)
 {
-    static const char *const containers[] = {"Upload", NULL};
-    struct sr_s3 *s3 = sr_s3_of(target);
-    struct page *page = sr_zalloc(sizeof(*page));
-    char *key_prefix = full_prefix(s3, prefix);
-    page->containers = containers;
+    struct listing listing = {sr_s3_of(target), &list_uploads, prefix,
+                              .page.containers = {"Upload"}};
     int status = SR_OK;
-    unsigned pages = 0;
-    do {
-        struct sr_buf query = {0};
-        if (page->truncated) {
-            add_parameter(&query, "key-marker", page->next_key);
-        }
-        add_parameter(&query, "prefix", key_prefix);
-        if (page->truncated) {
-            add_parameter(&query, "upload-id-marker", page->next_id);
-        }
-        add_parameter(&query, "uploads", "");
-        status = read_page(s3, &query, page, err);
-        if (status == SR_OK) {
-            status = clean_page(s3, page, before_ms, ret_count, err);
-        } else if (page->is_no_such_upload) {
-            status = SR_OK; /* rclone: the bucket has never had an upload */
-        }
-    } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
-    page_clear(page);
-    sr_free(page);
-    sr_free(key_prefix);
+    while (next_page(&listing, &status, err)) {
+        status = clean_page(listing.s3, &listing.page, before_ms, ret_count, err);
+    }
     return status;
 }

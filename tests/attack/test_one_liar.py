@@ -47,12 +47,11 @@ def test_you_were_removed_is_not_believed_of_one(cluster, liar):
     cluster.still_serves()
 
 
-def test_a_node_that_was_told_so_by_an_older_version_can_be_used(cluster, liar, tmp_path):
-    """Of which recover said that it cannot come back."""
+def test_the_data_of_a_removed_node_can_be_recovered(cluster, liar, tmp_path):
     node = others(cluster, liar)[0]
     for one in others(cluster, liar):
         one.kill()
-    mark_removed(node.data_dir / "format", 2)  # as its own log says it; what it holds can be read
+    mark_removed(node.data_dir / "format", 1)  # as its own log says it; what it holds can be read
     old, node.data_dir = node.data_dir, tmp_path / "new"
     node.write_config()
     report = subprocess.run([STRONGROOM, "recover", "--config", node.config_path, "--survivor",
@@ -64,7 +63,7 @@ def test_a_node_that_was_told_so_by_an_older_version_can_be_used(cluster, liar, 
     node.write_config()
     again = node.run_once()
     assert again.returncode == 3 and "removed" in again.stderr
-    mark_removed(node.data_dir / "format", 1)  # as the first versions did on hearsay
+    mark_removed(node.data_dir / "format", 0)
     for one in cluster.nodes:
         one.start()
     cluster.wait_ready()

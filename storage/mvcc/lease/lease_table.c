@@ -169,7 +169,7 @@ static int insert_all(struct sr_store *store, const struct sr_buf *found, struct
 
 int sr_leases_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
-    store->leases = sr_leases_new(store->hash_key, store->apply.leases_granted);
+    store->leases = sr_leases_new(store->hash_key);
     if (!atomic_load(&store->lmdb.has_leases)) {
         return SR_OK;
     }

@@ -18,7 +18,7 @@ struct sr_lease_change {
 
 /* ---- leases.c ---- */
 
-struct sr_leases *sr_leases_new(const uint8_t hash_key[16], uint64_t granted);
+struct sr_leases *sr_leases_new(const uint8_t hash_key[16]);
 void sr_leases_free(struct sr_leases *leases); /* accepts NULL */
 void sr_leases_put(struct sr_leases *leases, const struct sr_lease *lease);
 void sr_leases_drop(struct sr_leases *leases, int64_t id);

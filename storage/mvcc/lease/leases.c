@@ -39,7 +39,6 @@ struct sr_leases {
     struct timer *heap;
     size_t timer_count;
     size_t timer_capacity;
-    uint64_t granted; /* the highest number so far */
     uint64_t from_ms; /* no lease expires before this time plus its TTL */
 };
 
@@ -162,12 +161,11 @@ static void add_timer(struct sr_leases *leases, const struct entry *entry)
 
 /* ---- Lifecycle ---- */
 
-struct sr_leases *sr_leases_new(const uint8_t hash_key[16], uint64_t granted)
+struct sr_leases *sr_leases_new(const uint8_t hash_key[16])
 {
     struct sr_leases *leases = sr_zalloc(sizeof(*leases));
     pthread_mutex_init(&leases->mutex, NULL);
     __builtin_memcpy(leases->hash_key, hash_key, sizeof(leases->hash_key));
-    leases->granted = granted;
     grow(leases);
     return leases;
 }
@@ -196,7 +194,6 @@ void sr_leases_put(struct sr_leases *leases, const struct sr_lease *lease)
     sr_check(lease->id != 0 && leases->table[slot] == 0);
     leases->entry[leases->count] = (struct entry){.lease = *lease};
     leases->table[slot] = (uint32_t)++leases->count;
-    leases->granted = lease->number > leases->granted ? lease->number : leases->granted;
     add_timer(leases, &leases->entry[leases->count - 1]);
     pthread_mutex_unlock(&leases->mutex);
 }
@@ -235,14 +232,6 @@ size_t sr_lease_count(const struct sr_store *store)
     size_t count = store->leases->count;
     pthread_mutex_unlock(&store->leases->mutex);
     return count;
-}
-
-uint64_t sr_leases_granted(const struct sr_store *store)
-{
-    pthread_mutex_lock(&store->leases->mutex);
-    uint64_t granted = store->leases->granted;
-    pthread_mutex_unlock(&store->leases->mutex);
-    return granted;
 }
 
 /* ---- Time ---- */

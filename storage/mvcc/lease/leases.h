@@ -41,8 +41,6 @@ void sr_lease_remove(struct sr_store *store, int64_t id);
 
 bool sr_lease_find(const struct sr_store *store, int64_t id, struct sr_lease *ret);
 size_t sr_lease_count(const struct sr_store *store);
-/* How many were ever granted. */
-uint64_t sr_leases_granted(const struct sr_store *store);
 
 /* ---- Expiry, in milliseconds of the node's monotonic clock; any thread ---- */
 

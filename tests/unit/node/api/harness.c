@@ -194,6 +194,7 @@ static void open_store(struct world *world, uint64_t disk_reserve_bytes)
                                        .keyring = world->keyring,
                                        .cluster_id = CLUSTER_ID,
                                        .member_id = MEMBER_ID,
+                                       .feature_level = 9, /* tests use members of several levels */
                                        .map_bytes = (size_t)1 << 30,
                                        .disk_reserve_bytes = disk_reserve_bytes};
     int status = sr_store_open(&options, &world->store, &err);

@@ -124,6 +124,8 @@ static void test_two_that_share_a_place_remove_nothing_of_each_other(void **stat
     world_secret = 8;
     struct world *other = backup_world();
     world_secret = 7;
+    ship_changes(other, 1);
+    ship_full(other); /* a name that the first cluster does not use */
     for (size_t k = 0; k < 2; k++) {
         struct objects theirs = world_objects(other, kinds[k]);
         for (size_t i = 0; i < theirs.count; i++) {

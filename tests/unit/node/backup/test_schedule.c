@@ -125,13 +125,8 @@ static void test_missed_ones_are_made_up_for(void **state)
     (void)state;
     /* 00:30 and 05:00 are both made up for by one at 08:00, then 09:45, 14:30 and 23:59. */
     assert_int_equal(run(&schedule, MIDNIGHT, MIDNIGHT + DAY, MINUTE, sleeps_at_night), 4);
-    assert_int_equal(sr_schedule_missed(&schedule, MIDNIGHT - MINUTE, MIDNIGHT + 8 * HOUR, 100), 2);
     assert_int_equal(run(&schedule, MIDNIGHT, MIDNIGHT + 7 * DAY, MINUTE, sleeps_for_three_days),
                      2 * 5 + 1 + 2 * 5);
-    assert_int_equal(
-        sr_schedule_missed(&schedule, MIDNIGHT + 2 * DAY - MINUTE, MIDNIGHT + 5 * DAY, 100), 15);
-    assert_int_equal(sr_schedule_missed(&schedule, 0, MIDNIGHT, 100), 100);
-    assert_int_equal(sr_schedule_missed(&schedule, MIDNIGHT, MIDNIGHT, 100), 0);
 }
 
 static void test_one_that_takes_longer_than_the_span(void **state)

@@ -283,15 +283,12 @@ static void the_record_knows_each_data_directory_from_the_start(void **state)
     assert_incarnations(105, 106, 99);
 }
 
-static void a_data_directory_is_published_once_all_know_what_that_is(void **state)
+static void a_member_publishes_its_incarnation_if_the_membership_lacks_it(void **state)
 {
-    world.leads = true;
-    rounds(1);
-    new_controller(4);
-    rounds(20);
+    applied(*state, init_members(3, (Strongroom__MemberInfo *[]){
+                                        member(5, "b", true, 2), member(6, "c", true, 2),
+                                        member(FIXTURE_MEMBER, "a", true, 2)}));
     assert_incarnations(0, 0, 0);
-    applied(*state, publish_member(member(5, "b", true, 4)));
-    applied(*state, publish_member(member(6, "c", true, 4)));
     rounds(20);
     assert_incarnations(0, 0, 99);
 }
@@ -615,7 +612,7 @@ int main(void)
         TEST(nobody_is_taken_by_surprise),
         TEST(the_lowest_in_the_record_counts),
         TEST(the_record_knows_each_data_directory_from_the_start),
-        TEST(a_data_directory_is_published_once_all_know_what_that_is),
+        TEST(a_member_publishes_its_incarnation_if_the_membership_lacks_it),
         TEST(the_leader_founds_the_offsite_record),
         TEST(the_leader_compacts_history),
         TEST(a_removal_gives_archives_other_keys),

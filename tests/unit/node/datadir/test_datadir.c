@@ -179,7 +179,7 @@ static void a_newer_format_is_refused(void **state)
     write_in(fixture, "format", "strongroom data directory\nformat=3\nnew things\n");
     refused(fixture, SR_FORMAT, "written by a newer version");
     write_format(fixture, "strongroom data directory\nformat=2\ncompatible=9\nincompatible=4\n"
-                          "cluster=4d\nmember=b\nstarted=1\n");
+                          "cluster=4d\nmember=b\nincarnation=7\nremoved=0\nstarted=1\n");
     refused(fixture, SR_FORMAT, "features 0x4");
     write_in(fixture, "format", "something else\n");
     refused(fixture, SR_FORMAT, "is not a Strongroom format file");

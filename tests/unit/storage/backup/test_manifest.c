@@ -494,13 +494,10 @@ static void a_newer_one_is_not_half_understood(void **state)
     good(sign_packed(&draft.manifest, &err), &err);
     draft.manifest.incompatible = 1;
     assert_int_equal(sign_packed(&draft.manifest, &err), SR_FORMAT);
-    assert_text(err, "it has format 2 with features 0x1, which this version does not support");
+    assert_text(err, "it has format 1 with features 0x1, which this version does not support");
     draft.manifest.incompatible = 0;
     draft.manifest.format = 3;
     assert_int_equal(sign_packed(&draft.manifest, &err), SR_FORMAT);
-    draft.manifest.format = 1;
-    assert_int_equal(sign_packed(&draft.manifest, &err), SR_FORMAT);
-    assert_text(err, "strongroom cluster import-etcd");
     draft.manifest.format = SR_MANIFEST_FORMAT;
     draft.manifest.base.n_unknown_fields = 1;
     draft.manifest.base.unknown_fields = &unknown;

@@ -72,7 +72,10 @@ static void short_values_have_one_size_in_the_database(void **state)
     for (unsigned size = 0; size <= SHORT_BYTES_MAX; size++) {
         char key[16];
         (void)snprintf(key, sizeof(key), "key/%03u", size);
-        fixture_change(&fixture, 0, sr_bytes_of(key), &(struct sr_bytes){zeros, size});
+        /* Without a lease: the header's size depends on the lease ID. */
+        int64_t revision = fixture.store->apply.revision + 1;
+        struct sr_version version = {revision, revision, 1, .value_size = size};
+        sr_writer_add(fixture.store, sr_bytes_of(key), (struct sr_bytes){zeros, size}, &version);
         fixture_publish(&fixture);
     }
     fixture_flush(&fixture);
