@@ -30,7 +30,7 @@ static inline void event_leader(struct years *years)
 /* A machine is replaced, and has the key that signed. */
 static inline void event_remove(struct years *years)
 {
-    world_reseal(years->world);
+    world_rotate_secret(years->world);
 }
 
 /* All of them at once: the store is opened anew, as after a power cut. */
@@ -73,7 +73,7 @@ static inline void event_for_ever(struct years *years)
 /* By another hand, or a lifecycle rule: all that this cluster has there, or the newest snapshot. */
 static inline void event_lose(struct years *years)
 {
-    struct memory_place *place = &years->place;
+    struct memory_bucket *place = &years->place;
     Strongroom__BackupCatalog *record = world_record(years->world);
     const char *name = years->world->target.name;
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);

@@ -109,7 +109,7 @@ static inline void take_chunk(struct restored *to, const struct sr_snapshot_chun
 }
 
 /* SR_KEY and the like: it cannot be read. */
-static inline int restore_archive(const struct memory_place *place,
+static inline int restore_archive(const struct memory_bucket *place,
                                   const struct sr_manifest *manifest,
                                   const struct sr_archive_keyring *ring, struct restored *to,
                                   struct sr_err *err)
@@ -135,7 +135,7 @@ static inline int restore_archive(const struct memory_place *place,
 }
 
 /* All steps of @plan, one on top of the other. */
-static inline int restore(const struct memory_place *place, const struct sr_plan *plan,
+static inline int restore(const struct memory_bucket *place, const struct sr_plan *plan,
                           const struct sr_archive_keyring *ring, struct restored *ret,
                           struct sr_err *err)
 {

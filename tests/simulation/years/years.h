@@ -27,7 +27,7 @@ struct lost {
 struct years {
     uint64_t random;
     uint64_t seed;
-    struct memory_place place;
+    struct memory_bucket place;
     uint64_t now_ms;
     struct world *world;
     struct contents contents;

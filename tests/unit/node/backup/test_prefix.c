@@ -20,7 +20,7 @@ static struct picture take_picture(struct world *world)
         picture.names[k] = world_objects(world, kinds[k]);
         picture.files[k] = sr_calloc(picture.names[k].count + 1, sizeof(struct sr_buf));
         for (size_t i = 0; i < picture.names[k].count; i++) {
-            picture.files[k][i] = shipped_read(world, picture.names[k].names[i]);
+            picture.files[k][i] = uploaded_read(world, picture.names[k].names[i]);
         }
     }
     return picture;
@@ -31,7 +31,7 @@ static void expect_still_there(struct world *world, struct picture *picture)
     for (size_t k = 0; k < 2; k++) {
         assert_true(picture->names[k].count > 0);
         for (size_t i = 0; i < picture->names[k].count; i++) {
-            struct sr_buf file = shipped_read(world, picture->names[k].names[i]);
+            struct sr_buf file = uploaded_read(world, picture->names[k].names[i]);
             assert_int_equal(file.size, picture->files[k][i].size);
             assert_memory_equal(file.data, picture->files[k][i].data, file.size);
             sr_buf_close(&file);
@@ -48,8 +48,8 @@ static void live(struct world *world, unsigned count)
     world->config.retention.last = 1;
     world->config.retention.incremental_days = 0;
     for (unsigned i = 0; i < count; i++) {
-        ship_changes(world, 3);
-        ship_full(world);
+        run_incremental_backup(world, 3);
+        run_full_backup(world);
     }
 }
 
@@ -64,7 +64,7 @@ static uint64_t place_of(struct world *world)
 static void expect_reach(const struct world *world, uint64_t place, int64_t revision)
 {
     struct sr_restore_options wish = {.cluster_id = place};
-    struct sr_plan *plan = shipped_plan_ok(world, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
     assert_int_equal(plan->revision, revision);
     sr_plan_free(plan);
 }
@@ -101,7 +101,7 @@ static void test_changes_alone_keep_a_place(void **state)
     struct objects full = world_objects(lost, SR_ARCHIVE_FULL);
     (void)state;
     for (size_t i = 0; i < full.count; i++) {
-        shipped_remove(lost, full.names[i]);
+        uploaded_remove(lost, full.names[i]);
     }
     sr_free(full.names);
     world_secret = 8;
@@ -124,16 +124,16 @@ static void test_two_that_share_a_place_remove_nothing_of_each_other(void **stat
     world_secret = 8;
     struct world *other = backup_world();
     world_secret = 7;
-    ship_changes(other, 1);
-    ship_full(other); /* a name that the first cluster does not use */
+    run_incremental_backup(other, 1);
+    run_full_backup(other); /* a name that the first cluster does not use */
     for (size_t k = 0; k < 2; k++) {
         struct objects theirs = world_objects(other, kinds[k]);
         for (size_t i = 0; i < theirs.count; i++) {
-            struct sr_buf file = shipped_read(other, theirs.names[i]);
+            struct sr_buf file = uploaded_read(other, theirs.names[i]);
             char path[256];
-            shipped_path(one, theirs.names[i], path);
+            uploaded_path(one, theirs.names[i], path);
             if (access(path, F_OK) != 0) {
-                shipped_write(one, theirs.names[i], file.data, file.size);
+                uploaded_write(one, theirs.names[i], file.data, file.size);
             }
             sr_buf_close(&file);
         }
@@ -141,12 +141,12 @@ static void test_two_that_share_a_place_remove_nothing_of_each_other(void **stat
     }
     char path[256];
     struct objects theirs = world_objects(other, SR_ARCHIVE_FULL);
-    shipped_path(one, theirs.names[0], path);
+    uploaded_path(one, theirs.names[0], path);
     sr_free(theirs.names);
     live(one, 4);
-    struct sr_plan *all = shipped_plan_ok(other, &(struct sr_restore_options){0});
+    struct sr_plan *all = uploaded_plan_ok(other, &(struct sr_restore_options){0});
     struct sr_restore_options wish = {.signed_by = all->fingerprint};
-    struct sr_plan *plan = shipped_plan_ok(one, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(one, &wish);
     assert_true(plan->full_count > 0);
     sr_plan_free(plan);
     sr_plan_free(all);
@@ -165,13 +165,13 @@ static void test_a_target_that_is_renamed_keeps_all_it_has(void **state)
     world->target.name = near;
     world_run(world, MINUTE, SECOND);
     live(world, 5);
-    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_restore_options){0});
+    struct sr_plan *plan = uploaded_plan_ok(world, &(struct sr_restore_options){0});
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     int64_t oldest = plan->full[0]->body->until_revision;
     sr_plan_free(plan);
     for (int64_t revision = oldest; revision <= before; revision += 3) {
         struct sr_restore_options wish = {.revision = revision};
-        plan = shipped_plan_ok(world, &wish);
+        plan = uploaded_plan_ok(world, &wish);
         assert_int_equal(plan->revision, revision);
         sr_plan_free(plan);
     }
@@ -199,7 +199,7 @@ static void test_a_target_that_was_forgotten_keeps_all_it_has(void **state)
     forget_target(world);
     world_run(world, MINUTE, SECOND);
     live(world, 5);
-    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_restore_options){0});
+    struct sr_plan *plan = uploaded_plan_ok(world, &(struct sr_restore_options){0});
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
     expect_still_there(world, &picture);
@@ -213,16 +213,16 @@ static void test_what_a_former_key_signed_is_ours(void **state)
     struct world *world = backup_world();
     struct picture before = take_picture(world);
     (void)state;
-    world_reseal(world);
+    world_rotate_secret(world);
     world_run(world, MINUTE, SECOND); /* a snapshot, at once */
     live(world, 4);
     for (size_t k = 0; k < 2; k++) {
         for (size_t i = 0; i < before.names[k].count; i++) {
             char path[256];
-            shipped_path(world, before.names[k].names[i], path);
+            uploaded_path(world, before.names[k].names[i], path);
             assert_true(k == 1 || access(path, F_OK) != 0);
-            shipped_write(world, before.names[k].names[i], before.files[k][i].data,
-                          before.files[k][i].size);
+            uploaded_write(world, before.names[k].names[i], before.files[k][i].data,
+                           before.files[k][i].size);
         }
     }
     forget_target(world);
@@ -242,7 +242,7 @@ static void test_what_was_deleted_is_noticed_and_shipped_anew(void **state)
     for (size_t k = 0; k < 2; k++) {
         struct objects objects = world_objects(world, kinds[k]);
         for (size_t i = 0; i < objects.count; i++) {
-            shipped_remove(world, objects.names[i]);
+            uploaded_remove(world, objects.names[i]);
         }
         sr_free(objects.names);
     }
@@ -255,7 +255,7 @@ static void test_what_was_deleted_is_noticed_and_shipped_anew(void **state)
     assert_true(sr_backup_window(record, "far", &window));
     assert_ptr_equal(window.first, record->entry[2]);
     world_record_free(record);
-    ship_changes(world, 5);
+    run_incremental_backup(world, 5);
     expect_reach(world, FIXTURE_CLUSTER, sr_store_revision(world->fixture.store));
     world_close(world);
 }
@@ -268,10 +268,10 @@ static void test_deleted_changes_are_noticed_while_more_follow(void **state)
     world_run(world, 4 * MINUTE, 10 * SECOND);
     struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     for (size_t i = 0; i < objects.count; i++) {
-        shipped_remove(world, objects.names[i]);
+        uploaded_remove(world, objects.names[i]);
     }
     sr_free(objects.names);
-    ship_changes(world, 5);
+    run_incremental_backup(world, 5);
     world_run(world, 10 * MINUTE, 10 * SECOND);
     expect_reach(world, FIXTURE_CLUSTER, sr_store_revision(world->fixture.store));
     world_close(world);

@@ -262,7 +262,7 @@ static inline void world_secret_of(uint64_t removals, uint8_t secret[SR_BACKUP_S
 }
 
 /* A member was removed, and its place taken by another one: the leader has drawn a new secret. */
-static inline void world_reseal(struct world *world)
+static inline void world_rotate_secret(struct world *world)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRotateSecret reseal = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;

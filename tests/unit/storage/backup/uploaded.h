@@ -15,7 +15,7 @@
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/stage.h"
 
-static inline void ship_some(struct world *world, unsigned count)
+static inline void write_keys(struct world *world, unsigned count)
 {
     static unsigned made;
     for (unsigned i = 0; i < count; i++) {
@@ -32,13 +32,13 @@ static inline void ship_some(struct world *world, unsigned count)
 }
 
 /* Changes are shipped each ten seconds. */
-static inline void ship_changes(struct world *world, unsigned count)
+static inline void run_incremental_backup(struct world *world, unsigned count)
 {
-    ship_some(world, count);
+    write_keys(world, count);
     world_run(world, 12 * SECOND, SECOND);
 }
 
-static inline void ship_full(struct world *world)
+static inline void run_full_backup(struct world *world)
 {
     for (unsigned i = 0; i < 3; i++) {
         atomic_store(&world->members[i].full.requested, world->leader == i + 1);
@@ -50,21 +50,21 @@ static inline void ship_full(struct world *world)
 static inline struct world *backup_world(void)
 {
     struct world *world = world_open(365 * DAY);
-    ship_some(world, 5);
+    write_keys(world, 5);
     world_run(world, MINUTE, SECOND);
     for (unsigned i = 0; i < 4; i++) {
-        ship_changes(world, 5);
+        run_incremental_backup(world, 5);
     }
-    ship_some(world, 5); /* so that this one ends in the middle of changes */
-    ship_full(world);
+    write_keys(world, 5); /* so that this one ends in the middle of changes */
+    run_full_backup(world);
     world_run(world, MINUTE, SECOND);
     for (unsigned i = 0; i < 4; i++) {
-        ship_changes(world, 5);
+        run_incremental_backup(world, 5);
     }
     return world;
 }
 
-static inline struct sr_target *shipped_target(const struct world *world)
+static inline struct sr_target *uploaded_target(const struct world *world)
 {
     struct sr_target_config config = {.url = world->url};
     struct sr_target *target = NULL;
@@ -75,18 +75,18 @@ static inline struct sr_target *shipped_target(const struct world *world)
 
 /* ---- Objects, as files ---- */
 
-static inline void shipped_path(const struct world *world, const char *name, char out[256])
+static inline void uploaded_path(const struct world *world, const char *name, char out[256])
 {
     (void)snprintf(out, 256, "%s/%s", world->dir, name);
 }
 
-static inline struct sr_buf shipped_read(const struct world *world, const char *name)
+static inline struct sr_buf uploaded_read(const struct world *world, const char *name)
 {
     char path[256];
     uint8_t piece[65536];
     struct sr_buf buf = {0};
     size_t got;
-    shipped_path(world, name, path);
+    uploaded_path(world, name, path);
     FILE *file = fopen(path, "re");
     assert_non_null(file);
     while ((got = fread(piece, 1, sizeof(piece), file)) > 0) {
@@ -96,28 +96,28 @@ static inline struct sr_buf shipped_read(const struct world *world, const char *
     return buf;
 }
 
-static inline void shipped_write(const struct world *world, const char *name, const void *data,
-                                 size_t size)
+static inline void uploaded_write(const struct world *world, const char *name, const void *data,
+                                  size_t size)
 {
     char path[256];
-    shipped_path(world, name, path);
+    uploaded_path(world, name, path);
     FILE *file = fopen(path, "we");
     assert_non_null(file);
     assert_int_equal(fwrite(data, 1, size, file), size);
     assert_int_equal(fclose(file), 0);
 }
 
-static inline void shipped_remove(const struct world *world, const char *name)
+static inline void uploaded_remove(const struct world *world, const char *name)
 {
     char path[256];
-    shipped_path(world, name, path);
+    uploaded_path(world, name, path);
     assert_int_equal(unlink(path), 0);
 }
 
 /* Of manifests or archives of @kind, the one at @at: from the oldest, or, below 0, the newest. */
-static inline void shipped_name(struct world *world, enum sr_archive_kind kind,
-                                enum sr_object_type type, int at,
-                                char out[SR_OBJECT_NAME_BYTES_MAX])
+static inline void uploaded_name(struct world *world, enum sr_archive_kind kind,
+                                 enum sr_object_type type, int at,
+                                 char out[SR_OBJECT_NAME_BYTES_MAX])
 {
     struct objects objects = world_objects(world, kind);
     size_t count = 0;
@@ -136,31 +136,32 @@ static inline void shipped_name(struct world *world, enum sr_archive_kind kind,
 
 /* ---- Plans ---- */
 
-static inline int shipped_plan(const struct world *world, const struct sr_restore_options *wish,
-                               struct sr_plan **ret, struct sr_err *err)
+static inline int uploaded_plan(const struct world *world, const struct sr_restore_options *wish,
+                                struct sr_plan **ret, struct sr_err *err)
 {
-    struct sr_target *target = shipped_target(world);
+    struct sr_target *target = uploaded_target(world);
     int status = sr_plan_create(target, wish, ret, err);
     sr_target_close(target);
     return status;
 }
 
-static inline struct sr_plan *shipped_plan_ok(const struct world *world,
-                                              const struct sr_restore_options *wish)
+static inline struct sr_plan *uploaded_plan_ok(const struct world *world,
+                                               const struct sr_restore_options *wish)
 {
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
-    fixture_ok(shipped_plan(world, wish, &plan, &err), &err);
+    fixture_ok(uploaded_plan(world, wish, &plan, &err), &err);
     return plan;
 }
 
 /* It is refused with @status and a text that has @sentence in it. */
-static inline void shipped_refused(const struct world *world, const struct sr_restore_options *wish,
-                                   int status, const char *sentence)
+static inline void assert_plan_fails(const struct world *world,
+                                     const struct sr_restore_options *wish, int status,
+                                     const char *sentence)
 {
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
-    int found = shipped_plan(world, wish, &plan, &err);
+    int found = uploaded_plan(world, wish, &plan, &err);
     if (found != status || strstr(err.text, sentence) == NULL) {
         fail_msg("%s: %s, not: %s: %s", sr_status_text(found), err.text, sr_status_text(status),
                  sentence);
@@ -168,7 +169,7 @@ static inline void shipped_refused(const struct world *world, const struct sr_re
     sr_plan_free(plan);
 }
 
-static inline bool shipped_has_note(const struct sr_plan *plan, const char *text)
+static inline bool plan_has_warning(const struct sr_plan *plan, const char *text)
 {
     for (size_t i = 0; i < plan->warning_count; i++) {
         if (strstr(plan->warnings[i], text) != NULL) {
@@ -180,14 +181,14 @@ static inline bool shipped_has_note(const struct sr_plan *plan, const char *text
 
 /* ---- A directory to fetch to ---- */
 
-static inline void shipped_work(char out[64])
+static inline void work_dir_create(char out[64])
 {
     const char *base = getenv("TMPDIR");
     (void)snprintf(out, 64, "%.32s/restore-XXXXXX", base != NULL ? base : "/tmp");
     assert_non_null(mkdtemp(out));
 }
 
-static inline void shipped_clear(const char *dir)
+static inline void work_dir_remove(const char *dir)
 {
     char command[128];
     (void)snprintf(command, sizeof(command), "rm -r '%s'", dir);

@@ -21,7 +21,7 @@ struct memory_object {
 };
 
 /* What lies there, whoever looks at it. */
-struct memory_place {
+struct memory_bucket {
     struct memory_object **objects; /* by name */
     size_t count;
     size_t room;
@@ -33,7 +33,7 @@ struct memory_place {
 
 struct memory_target {
     struct sr_target base;
-    struct memory_place *place;
+    struct memory_bucket *place;
 };
 
 struct memory_put {
@@ -41,13 +41,13 @@ struct memory_put {
     struct sr_buf data;
 };
 
-static inline struct memory_place *memory_place_of(struct sr_target *target)
+static inline struct memory_bucket *memory_bucket_of(struct sr_target *target)
 {
     return ((struct memory_target *)(void *)target)->place;
 }
 
 /* Where @name is, or would be. */
-static inline size_t memory_find(const struct memory_place *place, const char *name)
+static inline size_t memory_find(const struct memory_bucket *place, const char *name)
 {
     size_t low = 0;
     size_t high = place->count;
@@ -62,7 +62,7 @@ static inline size_t memory_find(const struct memory_place *place, const char *n
     return low;
 }
 
-static inline struct memory_object *memory_get_object(const struct memory_place *place,
+static inline struct memory_object *memory_get_object(const struct memory_bucket *place,
                                                       const char *name)
 {
     size_t at = memory_find(place, name);
@@ -70,7 +70,7 @@ static inline struct memory_object *memory_get_object(const struct memory_place 
     return found ? place->objects[at] : NULL;
 }
 
-static inline void memory_drop(struct memory_place *place, size_t at)
+static inline void memory_drop(struct memory_bucket *place, size_t at)
 {
     sr_buf_close(&place->objects[at]->data);
     sr_free(place->objects[at]);
@@ -79,7 +79,7 @@ static inline void memory_drop(struct memory_place *place, size_t at)
             (place->count - at) * sizeof(struct memory_object *));
 }
 
-static inline void memory_clear(struct memory_place *place)
+static inline void memory_clear(struct memory_bucket *place)
 {
     while (place->count > 0) {
         memory_drop(place, place->count - 1);
@@ -91,7 +91,7 @@ static inline void memory_clear(struct memory_place *place)
 
 static inline int memory_reach(struct sr_target *target, struct sr_err *err)
 {
-    return memory_place_of(target)->away ? sr_err_set(err, SR_NETWORK, "nobody answers") : SR_OK;
+    return memory_bucket_of(target)->away ? sr_err_set(err, SR_NETWORK, "nobody answers") : SR_OK;
 }
 
 /* ---- What a target does ---- */
@@ -124,7 +124,7 @@ static inline int memory_put_write(struct sr_target_put *base, const void *data,
                                    struct sr_err *err)
 {
     struct memory_put *put = (struct memory_put *)(void *)base;
-    if (memory_place_of(base->target)->full) {
+    if (memory_bucket_of(base->target)->full) {
         return sr_err_set(err, SR_NO_SPACE, "the quota is reached");
     }
     sr_buf_append(&put->data, data, size);
@@ -146,7 +146,7 @@ static inline void memory_describe(const struct memory_object *object, struct sr
     ret->retain_until_ms = 0;
 }
 
-static inline struct memory_object *memory_add(struct memory_place *place, const char *name)
+static inline struct memory_object *memory_add(struct memory_bucket *place, const char *name)
 {
     struct memory_object *object = memory_get_object(place, name);
     if (object != NULL) {
@@ -176,7 +176,7 @@ static inline int memory_put_finish(struct sr_target_put *base, struct sr_target
                                     struct sr_err *err)
 {
     struct memory_put *put = (struct memory_put *)(void *)base;
-    struct memory_place *place = memory_place_of(base->target);
+    struct memory_bucket *place = memory_bucket_of(base->target);
     int status = memory_reach(base->target, err);
     if (status == SR_OK) {
         struct memory_object *object = memory_add(place, base->name);
@@ -194,7 +194,7 @@ static inline int memory_look(struct sr_target *target, const char *name,
                               struct memory_object **ret, struct sr_err *err)
 {
     int status = memory_reach(target, err);
-    *ret = memory_get_object(memory_place_of(target), name);
+    *ret = memory_get_object(memory_bucket_of(target), name);
     return status != SR_OK ? status
            : *ret == NULL  ? sr_err_set(err, SR_NOT_FOUND, "there is no such object")
                            : SR_OK;
@@ -232,7 +232,7 @@ static inline int memory_head(struct sr_target *target, const char *name,
 static inline int memory_list(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                               void *arg, struct sr_err *err)
 {
-    struct memory_place *place = memory_place_of(target);
+    struct memory_bucket *place = memory_bucket_of(target);
     int status = memory_reach(target, err);
     size_t size = strlen(prefix);
     for (size_t i = memory_find(place, prefix); status == SR_OK && i < place->count; i++) {
@@ -248,7 +248,7 @@ static inline int memory_list(struct sr_target *target, const char *prefix, sr_t
 
 static inline int memory_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
-    struct memory_place *place = memory_place_of(target);
+    struct memory_bucket *place = memory_bucket_of(target);
     struct memory_object *object = NULL;
     int status = memory_look(target, name, &object, err);
     if (status == SR_OK && place->for_ever) {
@@ -270,7 +270,7 @@ static inline int memory_clean(struct sr_target *target, const char *prefix, uin
 }
 
 /* A target that looks at @place, to be closed as any other. */
-static inline struct sr_target *memory_target(struct memory_place *place)
+static inline struct sr_target *memory_target(struct memory_bucket *place)
 {
     static const struct sr_target_kind kind = {
         .close = memory_close,

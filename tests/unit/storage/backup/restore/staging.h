@@ -21,9 +21,9 @@ static inline void staging_open(struct staging *staging, const struct world *wor
                                 const struct sr_restore_options *wish)
 {
     struct sr_err err = {0};
-    *staging = (struct staging){.plan = shipped_plan_ok(world, wish)};
-    staging->target = shipped_target(world);
-    shipped_work(staging->dir);
+    *staging = (struct staging){.plan = uploaded_plan_ok(world, wish)};
+    staging->target = uploaded_target(world);
+    work_dir_create(staging->dir);
     staging->fetch = (struct sr_fetch){.target = staging->target, .dir = staging->dir};
     for (size_t i = 0; i < staging->plan->step_count; i++) {
         fixture_ok(sr_fetch_archive(&staging->fetch, staging->plan->steps[i], &err), &err);
@@ -41,7 +41,7 @@ static inline void staging_close(struct staging *staging)
 {
     sr_plan_free(staging->plan);
     sr_target_close(staging->target);
-    shipped_clear(staging->dir);
+    work_dir_remove(staging->dir);
     fixture_close(&staging->to);
 }
 

@@ -19,14 +19,14 @@ static void let_ship(struct world *world, unsigned number, uint64_t ahead_ms)
 static void ship_for(struct world *world, uint64_t span_ms)
 {
     for (uint64_t end_ms = world->now_ms + span_ms; world->now_ms < end_ms;) {
-        ship_changes(world, 2);
+        run_incremental_backup(world, 2);
     }
 }
 
 static struct world *open_world(void)
 {
     struct world *world = world_open(365 * DAY);
-    ship_some(world, 5);
+    write_keys(world, 5);
     world_run(world, MINUTE, SECOND);
     let_ship(world, 3, 0);
     ship_for(world, 10 * MINUTE);
@@ -40,7 +40,7 @@ static int64_t reached(struct world *world, uint64_t time_ms, bool told)
     struct staging staging;
     staging_open(&staging, world, &wish);
     int64_t revision = staging_run(&staging).staged.revision;
-    assert_int_equal(shipped_has_note(staging.plan, "clocks ran backward"), told);
+    assert_int_equal(plan_has_warning(staging.plan, "clocks ran backward"), told);
     staging_close(&staging);
     return revision;
 }
@@ -118,13 +118,13 @@ static void test_the_only_snapshot_has_the_deletion(void **state)
     atomic_store(&world->members[1].full.requested, true);
     ship_for(world, MINUTE);
     for (size_t i = 0; i < objects.count; i++) {
-        shipped_remove(world, objects.names[i]);
+        uploaded_remove(world, objects.names[i]);
     }
     sr_free(objects.names);
     struct sr_restore_options wish = {.time_ms = good_ms};
-    struct sr_plan *plan = shipped_plan_ok(world, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
     assert_int_equal(plan->step_count, 1);
-    assert_true(shipped_has_note(plan, "may contain later writes"));
+    assert_true(plan_has_warning(plan, "may contain later writes"));
     sr_plan_free(plan);
     world_close(world);
 }
@@ -167,7 +167,7 @@ static bool expect_what_is_promised(struct world *world)
     assert_true(sr_backup_window(record, world->target.name, &window));
     for (uint64_t ms = window.from_ms; ms > 0 && ms <= window.until_ms;
          ms += ms < window.from_ms + MINUTE ? SECOND : MINUTE) {
-        sr_plan_free(shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = ms}));
+        sr_plan_free(uploaded_plan_ok(world, &(struct sr_restore_options){.time_ms = ms}));
     }
     world_record_free(record);
     return window.from_ms > 0;
@@ -181,7 +181,7 @@ static void test_no_time_is_promised_that_is_not_known(void **state)
     struct world *world = open_world();
     (void)state;
     assert_true(expect_what_is_promised(world));
-    ship_some(world, 5);
+    write_keys(world, 5);
     world->target.name = near;
     let_ship(world, 2, BEHIND(5 * MINUTE));
     let_ship(world, 3, 0);
@@ -200,8 +200,8 @@ static void test_what_is_missing_before_does_not_matter(void **state)
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     for (int type = SR_OBJECT_ARCHIVE; type <= SR_OBJECT_MANIFEST; type++) {
-        shipped_name(world, SR_ARCHIVE_INCREMENTAL, (enum sr_object_type)type, 5, name);
-        shipped_remove(world, name);
+        uploaded_name(world, SR_ARCHIVE_INCREMENTAL, (enum sr_object_type)type, 5, name);
+        uploaded_remove(world, name);
     }
     atomic_store(&world->members[2].full.requested, true);
     ship_for(world, 2 * MINUTE);
@@ -224,7 +224,7 @@ static void lose_changes(struct world *world)
 {
     struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     for (size_t i = 0; i < objects.count; i++) {
-        shipped_remove(world, objects.names[i]);
+        uploaded_remove(world, objects.names[i]);
     }
     sr_free(objects.names);
 }
@@ -238,13 +238,13 @@ static void test_changes_that_follow_a_snapshot_contradict_it(void **state)
     (void)state;
     hold_changes(world, true);
     let_ship(world, 2, BEHIND(MINUTE));
-    ship_some(world, 5);
+    write_keys(world, 5);
     world_run(world, 3 * MINUTE, SECOND);
     lose_changes(world);
     world_run(world, 10 * MINUTE, SECOND); /* it is noticed, and a snapshot made */
     hold_changes(world, false);
     let_ship(world, 3, 0);
-    ship_some(world, 5);
+    write_keys(world, 5);
     world_run(world, 5 * MINUTE, SECOND);
     ship_for(world, MINUTE);
     (void)expect_what_is_promised(world);
@@ -290,9 +290,9 @@ static bool promises_when_ahead(uint64_t ahead_ms, bool forgets)
     world->members[0].learns = true;
     world->members[2].learns = true;
     world->members[1].clock_ahead_ms = ahead_ms;
-    ship_some(world, 5);
+    write_keys(world, 5);
     world_run(world, SECOND, SECOND); /* a snapshot */
-    ship_some(world, 5);
+    write_keys(world, 5);
     hold_changes(world, false);
     let_ship(world, 3, 0);
     hold_changes(world, true);
@@ -302,7 +302,7 @@ static bool promises_when_ahead(uint64_t ahead_ms, bool forgets)
     }
     world_run(world, 2 * MINUTE, SECOND);
     world->members[2].learns = false;
-    ship_some(world, 5);
+    write_keys(world, 5);
     atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
     if (forgets) {
@@ -340,11 +340,11 @@ static void test_a_later_snapshot_says_an_earlier_time(void **state)
     atomic_store(&world->members[1].full.requested, true);
     world_run(world, SECOND, SECOND);
     let_ship(world, 3, 0);
-    ship_some(world, 5);
+    write_keys(world, 5);
     atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
     world_run(world, 20 * MINUTE, SECOND);
-    ship_some(world, 5);
+    write_keys(world, 5);
     atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
     (void)expect_what_is_promised(world);
@@ -361,13 +361,13 @@ static void test_the_time_of_a_snapshot_is_always_reached(void **state)
     atomic_store(&world->members[1].full.requested, true);
     world_run(world, SECOND, SECOND);
     let_ship(world, 3, 0);
-    ship_changes(world, 2);
-    ship_changes(world, 2);
-    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_restore_options){0});
+    run_incremental_backup(world, 2);
+    run_incremental_backup(world, 2);
+    struct sr_plan *all = uploaded_plan_ok(world, &(struct sr_restore_options){0});
     struct objects changes = world_objects(world, SR_ARCHIVE_INCREMENTAL);
-    shipped_remove(world, changes.names[changes.count - 3]);
-    struct sr_plan *plan =
-        shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
+    uploaded_remove(world, changes.names[changes.count - 3]);
+    struct sr_plan *plan = uploaded_plan_ok(
+        world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
     assert_int_equal(plan->revision, all->full[1]->body->until_revision);
     sr_plan_free(plan);
     sr_plan_free(all);
@@ -384,13 +384,13 @@ static void test_its_time_is_reached_by_a_later_snapshot_too(void **state)
         unsigned number = i == 1 ? 3 : 2;
         hold_changes(world, true);
         let_ship(world, number, i == 1 ? 0 : 10 * MINUTE);
-        ship_some(world, 5);
+        write_keys(world, 5);
         atomic_store(&world->members[number - 1].full.requested, true);
         world_run(world, SECOND, SECOND);
     }
-    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_restore_options){0});
-    struct sr_plan *plan =
-        shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
+    struct sr_plan *all = uploaded_plan_ok(world, &(struct sr_restore_options){0});
+    struct sr_plan *plan = uploaded_plan_ok(
+        world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
     assert_int_equal(plan->revision, all->full[2]->body->until_revision);
     sr_plan_free(plan);
     sr_plan_free(all);

@@ -34,14 +34,14 @@ static int large_open(void **state)
     }
     fixture_flush(&large->world->fixture);
     world_run(large->world, MINUTE, SECOND);
-    large->plan = shipped_plan_ok(large->world, &anything);
+    large->plan = uploaded_plan_ok(large->world, &anything);
     large->manifest = sr_plan_base(large->plan);
     large->name = large->manifest->body->object;
     large->size = large->manifest->body->size;
     assert_in_range(large->size, 2 * GROUP + 1, 3 * GROUP - 1);
-    large->file = shipped_read(large->world, large->name);
-    large->target = shipped_target(large->world);
-    shipped_work(large->dir);
+    large->file = uploaded_read(large->world, large->name);
+    large->target = uploaded_target(large->world);
+    work_dir_create(large->dir);
     large->fetch =
         (struct sr_fetch){.target = large->target, .dir = large->dir, .is_background = true};
     fixture_ok(sr_fetch_path(&large->fetch, large->manifest, large->path, &err), &err);
@@ -56,7 +56,7 @@ static int large_close(void **state)
     sr_target_close(large->target);
     sr_plan_free(large->plan);
     sr_buf_close(&large->file);
-    shipped_clear(large->dir);
+    work_dir_remove(large->dir);
     world_close(large->world);
     sr_free(large);
     return 0;
@@ -65,7 +65,7 @@ static int large_close(void **state)
 /* The target is as it was, and nothing is fetched yet. */
 static void reset(struct large *large)
 {
-    shipped_write(large->world, large->name, large->file.data, large->file.size);
+    uploaded_write(large->world, large->name, large->file.data, large->file.size);
     (void)unlink(large->path);
     (void)unlink(large->part);
     large->fetch.fetched_bytes = 0;
@@ -185,13 +185,13 @@ static void test_a_flipped_bit_on_the_target_is_refused(void **state)
     for (size_t i = 0; i < sizeof(flips) / sizeof(flips[0]); i++) {
         reset(large);
         large->file.data[flips[i]] ^= 1;
-        shipped_write(large->world, large->name, large->file.data, large->file.size);
+        uploaded_write(large->world, large->name, large->file.data, large->file.size);
         check_refused(large, SR_CORRUPT, "edited: ");
         large->file.data[flips[i]] ^= 1;
         /* It comes right again: the groups before are kept, the others are not believed. */
         large->fetch.fetched_bytes = 0;
         large->fetch.kept_bytes = 0;
-        shipped_write(large->world, large->name, large->file.data, large->file.size);
+        uploaded_write(large->world, large->name, large->file.data, large->file.size);
         check_fetched(large, large->size - flips[i] / GROUP * GROUP);
     }
 }
@@ -203,20 +203,20 @@ static void test_another_length_on_the_target_is_refused(void **state)
     const size_t sizes[] = {0, 1, GROUP, GROUP + 1, (size_t)large->size - 1};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         reset(large);
-        shipped_write(large->world, large->name, large->file.data, sizes[i]);
+        uploaded_write(large->world, large->name, large->file.data, sizes[i]);
         check_refused(large, SR_CORRUPT, "truncated: ");
         reset(large); /* also when more is here than there */
-        shipped_write(large->world, large->name, large->file.data, sizes[i]);
+        uploaded_write(large->world, large->name, large->file.data, sizes[i]);
         write_file(large->part, large->file.data, 2 * GROUP);
         check_refused(large, SR_CORRUPT, "truncated: ");
     }
     reset(large);
     sr_buf_append(&longer, large->file.data, large->file.size);
     sr_buf_append_u8(&longer, 0);
-    shipped_write(large->world, large->name, longer.data, longer.size);
+    uploaded_write(large->world, large->name, longer.data, longer.size);
     check_refused(large, SR_CORRUPT, "edited: ");
     reset(large);
-    shipped_remove(large->world, large->name);
+    uploaded_remove(large->world, large->name);
     check_refused(large, SR_NOT_FOUND, "is missing, although its manifest exists");
     sr_buf_close(&longer);
 }
@@ -228,7 +228,7 @@ static void mend(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
     if (bytes > GROUP && bytes < 2 * GROUP && large->fetch.progress != NULL) {
         assert_ptr_equal(manifest, large->manifest);
         char path[256];
-        shipped_path(large->world, large->name, path);
+        uploaded_path(large->world, large->name, path);
         int fd = open(path, O_WRONLY | O_CLOEXEC);
         assert_int_equal(pwrite(fd, large->file.data + GROUP, 1, GROUP), 1);
         (void)close(fd);
@@ -244,7 +244,7 @@ static void test_what_was_harmed_on_the_way_is_fetched_once_more(void **state)
     large->fetch.progress = mend;
     large->fetch.arg = large;
     large->file.data[GROUP] ^= 1;
-    shipped_write(large->world, large->name, large->file.data, large->file.size);
+    uploaded_write(large->world, large->name, large->file.data, large->file.size);
     large->file.data[GROUP] ^= 1;
     fixture_ok(sr_fetch_archive(&large->fetch, large->manifest, &err), &err);
     assert_null(large->fetch.progress);

@@ -63,7 +63,7 @@ static const struct sr_target_kind net_kind = {
 static struct sr_target *net_open(const struct world *world)
 {
     struct over_net *over = sr_zalloc(sizeof(*over));
-    over->there = shipped_target(world);
+    over->there = uploaded_target(world);
     over->target.kind = &net_kind;
     (void)snprintf(over->target.title, sizeof(over->target.title), "%s",
                    sr_target_title(over->there));
@@ -91,7 +91,7 @@ static int far_open(void **state)
     struct sr_err err = {0};
     far->world = backup_world();
     for (unsigned i = 0; i < CHANGES; i++) {
-        ship_changes(far->world, 2);
+        run_incremental_backup(far->world, 2);
     }
     for (size_t i = 0; i < TARGETS_MAX; i++) {
         far->targets[i] = net_open(far->world);
@@ -209,16 +209,16 @@ static void test_it_ends_where_the_bound_is(void **state)
 
 static void flip(struct far *far, const char *name)
 {
-    struct sr_buf file = shipped_read(far->world, name);
+    struct sr_buf file = uploaded_read(far->world, name);
     file.data[file.size / 2] ^= 1;
-    shipped_write(far->world, name, file.data, file.size);
+    uploaded_write(far->world, name, file.data, file.size);
     sr_buf_close(&file);
 }
 
 /* Of the manifest of changes, from the oldest of all. */
 static void name_at(struct far *far, int at, char out[SR_OBJECT_NAME_BYTES_MAX])
 {
-    shipped_name(far->world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, at, out);
+    uploaded_name(far->world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, at, out);
 }
 
 static void test_the_same_is_said_of_what_is_wrong(void **state)
@@ -239,11 +239,11 @@ static void test_the_same_is_said_of_what_is_wrong(void **state)
         flip(far, early);
         name_at(far, -20, late);
     }
-    struct sr_buf gone = shipped_read(far->world, early);
-    shipped_remove(far->world, early);
+    struct sr_buf gone = uploaded_read(far->world, early);
+    uploaded_remove(far->world, early);
     assert_int_equal(check_same(far, &anything, "truncated: incremental backup"), SR_CORRUPT);
     assert_int_equal(check_same(far, &salvage, ""), SR_OK);
-    shipped_write(far->world, early, gone.data, gone.size);
+    uploaded_write(far->world, early, gone.data, gone.size);
     sr_buf_close(&gone);
     assert_int_equal(check_same(far, &anything, ""), SR_OK);
 }
@@ -292,15 +292,15 @@ static void test_large_ones(void **state)
     char name[SR_OBJECT_NAME_BYTES_MAX];
     for (int i = 0; i < LARGE; i++) {
         name_at(far, 10 + i, name);
-        kept[i] = shipped_read(far->world, name);
-        shipped_write(far->world, name, large, sizeof(large) - (i % 4 == 0 ? 0 : 1));
+        kept[i] = uploaded_read(far->world, name);
+        uploaded_write(far->world, name, large, sizeof(large) - (i % 4 == 0 ? 0 : 1));
     }
     name_at(far, 10, name);
     assert_int_equal(check_same(far, &anything, "edited: it exceeds the maximum size"), SR_CORRUPT);
     assert_int_equal(check_same(far, &salvage, ""), SR_OK);
     for (int i = 0; i < LARGE; i++) {
         name_at(far, 10 + i, name);
-        shipped_write(far->world, name, kept[i].data, kept[i].size);
+        uploaded_write(far->world, name, kept[i].data, kept[i].size);
         sr_buf_close(&kept[i]);
     }
     assert_int_equal(check_same(far, &anything, ""), SR_OK);
@@ -347,7 +347,7 @@ static void check_there(struct far *far, const struct sr_fetch *fetch)
     for (size_t i = 0; i < far->all->step_count; i++) {
         char path[PATH_MAX];
         struct sr_err err = {0};
-        struct sr_buf there = shipped_read(far->world, far->all->steps[i]->body->object);
+        struct sr_buf there = uploaded_read(far->world, far->all->steps[i]->body->object);
         uint8_t *here = sr_alloc(there.size + 1);
         fixture_ok(sr_fetch_path(fetch, far->all->steps[i], path, &err), &err);
         FILE *file = fopen(path, "re");
@@ -380,12 +380,12 @@ static void test_all_archives_are_fetched(void **state)
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         struct sr_fetch fetch;
         char dir[64];
-        shipped_work(dir);
+        work_dir_create(dir);
         fetch_all_ok(far, counts[i], dir, &fetch);
         assert_int_equal(fetch.kept_bytes, 0);
         fetch_all_ok(far, counts[i], dir, &fetch);
         assert_int_equal(fetch.fetched_bytes, 0);
-        shipped_clear(dir);
+        work_dir_remove(dir);
     }
 }
 
@@ -398,13 +398,13 @@ static void test_it_stops_and_goes_on(void **state)
     struct sr_err err = {0};
     size_t failed = 0;
     char dir[64];
-    shipped_work(dir);
+    work_dir_create(dir);
     assert_int_equal(fetch_all(far, 4, dir, &watched, &first, &failed, &err), SR_CLOSED);
     assert_in_range(watched.whole, 1, far->all->step_count - 1);
     fetch_all_ok(far, 4, dir, &second);
     assert_true(second.kept_bytes > 0);
     assert_true(second.fetched_bytes > 0);
-    shipped_clear(dir);
+    work_dir_remove(dir);
 }
 
 static void test_the_first_archive_that_is_damaged_is_told(void **state)
@@ -418,7 +418,7 @@ static void test_the_first_archive_that_is_damaged_is_told(void **state)
         struct sr_err err = {0};
         size_t failed = 0;
         char dir[64];
-        shipped_work(dir);
+        work_dir_create(dir);
         flip(far, far->all->steps[at[i]]->body->object);
         lowest = at[i] < lowest ? at[i] : lowest;
         assert_int_equal(fetch_all(far, TARGETS_MAX, dir, &watched, &fetch, &failed, &err),
@@ -426,7 +426,7 @@ static void test_the_first_archive_that_is_damaged_is_told(void **state)
         assert_int_equal(failed, lowest);
         assert_non_null(strstr(err.text, far->all->steps[lowest]->body->object));
         assert_int_equal(strncmp(err.text, "edited: ", 8), 0);
-        shipped_clear(dir);
+        work_dir_remove(dir);
     }
     for (size_t i = 0; i < 3; i++) {
         flip(far, far->all->steps[at[i]]->body->object);

@@ -34,7 +34,7 @@ static void test_all_there_is(void **state)
     struct world *world = backup_world();
     int64_t revision = sr_store_revision(world->fixture.store);
     (void)state;
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     check_steps(plan);
     assert_int_equal(plan->cluster_count, 1);
     assert_int_equal(plan->cluster_id, FIXTURE_CLUSTER);
@@ -55,12 +55,12 @@ static void test_all_there_is(void **state)
 static void test_every_revision_has_a_way(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     int64_t first = until_of(all->full[0]);
     (void)state;
     for (int64_t revision = first; revision <= all->revision; revision++) {
         struct sr_restore_options wish = {.revision = revision};
-        struct sr_plan *plan = shipped_plan_ok(world, &wish);
+        struct sr_plan *plan = uploaded_plan_ok(world, &wish);
         check_steps(plan);
         bool second = revision >= until_of(plan->full[1]);
         assert_ptr_equal(plan->steps[0], plan->full[second ? 1 : 0]);
@@ -74,9 +74,10 @@ static void test_every_revision_has_a_way(void **state)
         sr_plan_free(plan);
     }
     struct sr_restore_options before = {.revision = first - 1};
-    shipped_refused(world, &before, SR_NOT_FOUND, "that revision is before the oldest full backup");
+    assert_plan_fails(world, &before, SR_NOT_FOUND,
+                      "that revision is before the oldest full backup");
     struct sr_restore_options beyond = {.revision = all->revision + 1};
-    shipped_refused(world, &beyond, SR_NOT_FOUND, "is not available: the backups end at");
+    assert_plan_fails(world, &beyond, SR_NOT_FOUND, "is not available: the backups end at");
     sr_plan_free(all);
     world_close(world);
 }
@@ -84,12 +85,12 @@ static void test_every_revision_has_a_way(void **state)
 static void test_every_second_has_a_way(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     uint64_t first = sr_plan_time(all->full[0]);
     (void)state;
     for (uint64_t ms = first; ms <= all->newest_ms; ms += 500) {
         struct sr_restore_options wish = {.time_ms = ms};
-        struct sr_plan *plan = shipped_plan_ok(world, &wish);
+        struct sr_plan *plan = uploaded_plan_ok(world, &wish);
         check_steps(plan);
         assert_true(sr_plan_time(plan->steps[0]) <= ms);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
@@ -99,11 +100,11 @@ static void test_every_second_has_a_way(void **state)
         sr_plan_free(plan);
     }
     struct sr_restore_options before = {.time_ms = first - 1};
-    shipped_refused(world, &before, SR_NOT_FOUND, "is before the oldest full backup");
+    assert_plan_fails(world, &before, SR_NOT_FOUND, "is before the oldest full backup");
     struct sr_restore_options later = {.time_ms = all->newest_ms + HOUR};
-    struct sr_plan *plan = shipped_plan_ok(world, &later);
+    struct sr_plan *plan = uploaded_plan_ok(world, &later);
     assert_int_equal(plan->revision, all->revision);
-    assert_true(shipped_has_note(plan, "nothing was backed up between"));
+    assert_true(plan_has_warning(plan, "nothing was backed up between"));
     sr_plan_free(plan);
     sr_plan_free(all);
     world_close(world);
@@ -114,13 +115,13 @@ static void test_one_snapshot_is_asked_for(void **state)
     struct world *world = backup_world();
     struct sr_restore_options wish = {.sequence = 1, .target = "far"};
     (void)state;
-    struct sr_plan *plan = shipped_plan_ok(world, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
     check_steps(plan);
     assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
     wish.sequence = 9;
-    shipped_refused(world, &wish, SR_NOT_FOUND, "full backup 9 does not exist");
+    assert_plan_fails(world, &wish, SR_NOT_FOUND, "full backup 9 does not exist");
     world_close(world);
 }
 
@@ -130,13 +131,14 @@ static void test_nothing_is_there(void **state)
     struct sr_restore_options wish = {.cluster_id = 0xaa};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    shipped_refused(world, &anything, SR_NOT_FOUND, "there are no backups");
-    shipped_refused(world, &wish, SR_NOT_FOUND, "there are no backups of cluster 00000000000000aa");
+    assert_plan_fails(world, &anything, SR_NOT_FOUND, "there are no backups");
+    assert_plan_fails(world, &wish, SR_NOT_FOUND,
+                      "there are no backups of cluster 00000000000000aa");
     world_run(world, MINUTE, SECOND);
-    ship_changes(world, 3);
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
-    shipped_remove(world, name);
-    shipped_refused(world, &anything, SR_NOT_FOUND, "there is no full backup of cluster");
+    run_incremental_backup(world, 3);
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
+    uploaded_remove(world, name);
+    assert_plan_fails(world, &anything, SR_NOT_FOUND, "there is no full backup of cluster");
     world_close(world);
 }
 
@@ -144,8 +146,8 @@ static void test_nothing_is_there(void **state)
 
 static void copy_as(const struct world *world, const char *from, const char *to)
 {
-    struct sr_buf file = shipped_read(world, from);
-    shipped_write(world, to, file.data, file.size);
+    struct sr_buf file = uploaded_read(world, from);
+    uploaded_write(world, to, file.data, file.size);
     sr_buf_close(&file);
 }
 
@@ -156,43 +158,43 @@ static void test_several_clusters(void **state)
     char copy[SR_OBJECT_NAME_BYTES_MAX];
     char path[256];
     (void)state;
-    shipped_path(world, "00000000000000aa", path);
+    uploaded_path(world, "00000000000000aa", path);
     assert_int_equal(mkdir(path, 0700), 0);
-    shipped_path(world, "00000000000000aa/full", path);
+    uploaded_path(world, "00000000000000aa/full", path);
     assert_int_equal(mkdir(path, 0700), 0);
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     (void)snprintf(copy, sizeof(copy), "00000000000000aa%s", strchr(name, '/'));
     copy_as(world, name, copy);
-    shipped_refused(world, &anything, SR_INVALID, "there are 2 clusters: specify which one");
+    assert_plan_fails(world, &anything, SR_INVALID, "there are 2 clusters: specify which one");
     struct sr_restore_options wish = {.cluster_id = FIXTURE_CLUSTER};
-    struct sr_plan *plan = shipped_plan_ok(world, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
     assert_int_equal(plan->full_count, 2);
     sr_plan_free(plan);
     wish.cluster_id = 0xaa;
-    shipped_refused(world, &wish, SR_REJECTED, "foreign: it belongs to cluster 00000000000000c1");
+    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: it belongs to cluster 00000000000000c1");
     world_close(world);
 }
 
 static void test_who_has_signed(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     struct sr_restore_options wish = {.signed_by = all->fingerprint};
     uint8_t other[SR_SIGNING_BYTES] = {1};
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     (void)state;
-    sr_plan_free(shipped_plan_ok(world, &wish));
+    sr_plan_free(uploaded_plan_ok(world, &wish));
     sr_fingerprint(other, fingerprint);
     wish.signed_by = fingerprint;
-    shipped_refused(world, &wish, SR_REJECTED, "foreign: ");
+    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: ");
     wish = (struct sr_restore_options){.public_key = other};
-    shipped_refused(world, &wish, SR_REJECTED, "foreign: ");
+    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: ");
     wish = (struct sr_restore_options){.target = "near"};
-    shipped_refused(world, &wish, SR_REJECTED, "foreign: it was made for target far");
+    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: it was made for target far");
     wish = (struct sr_restore_options){.revision_min = all->revision};
-    sr_plan_free(shipped_plan_ok(world, &wish));
+    sr_plan_free(uploaded_plan_ok(world, &wish));
     wish.revision_min++;
-    shipped_refused(world, &wish, SR_REJECTED, "stale: the backups end at revision");
+    assert_plan_fails(world, &wish, SR_REJECTED, "stale: the backups end at revision");
     sr_plan_free(all);
     world_close(world);
 }
@@ -201,7 +203,7 @@ static void test_who_has_signed(void **state)
 static void test_a_forged_manifest(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     uint8_t seed[SR_SIGNING_BYTES] = {3};
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -209,19 +211,19 @@ static void test_a_forged_manifest(void **state)
     struct sr_err err = {0};
     (void)state;
     fixture_ok(sr_manifest_sign(all->full[1]->body, seed, &file, sha256, &err), &err);
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, name);
-    shipped_write(world, name, file.data, file.size);
-    shipped_refused(world, &anything, SR_REJECTED, "foreign: ");
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, name);
+    uploaded_write(world, name, file.data, file.size);
+    assert_plan_fails(world, &anything, SR_REJECTED, "foreign: ");
     sr_buf_clear(&file);
     fixture_ok(sr_manifest_sign(sr_plan_last(all)->body, seed, &file, sha256, &err), &err);
     struct sr_buf good = {0};
     memset(seed, 7, sizeof(seed)); /* the cluster's own */
     fixture_ok(sr_manifest_sign(all->full[1]->body, seed, &good, sha256, &err), &err);
-    shipped_write(world, name, good.data, good.size);
-    sr_plan_free(shipped_plan_ok(world, &anything));
-    shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -1, name);
-    shipped_write(world, name, file.data, file.size);
-    shipped_refused(world, &anything, SR_REJECTED, "foreign: ");
+    uploaded_write(world, name, good.data, good.size);
+    sr_plan_free(uploaded_plan_ok(world, &anything));
+    uploaded_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -1, name);
+    uploaded_write(world, name, file.data, file.size);
+    assert_plan_fails(world, &anything, SR_REJECTED, "foreign: ");
     sr_buf_close(&file);
     sr_buf_close(&good);
     sr_plan_free(all);
@@ -237,14 +239,14 @@ static void test_every_flip_of_a_manifest_is_refused(void **state)
     (void)state;
     for (size_t k = 0; k < 2; k++) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        shipped_name(world, kinds[k], SR_OBJECT_MANIFEST, -1, name);
-        struct sr_buf file = shipped_read(world, name);
+        uploaded_name(world, kinds[k], SR_OBJECT_MANIFEST, -1, name);
+        struct sr_buf file = uploaded_read(world, name);
         for (size_t i = 0; i < file.size; i++) {
             struct sr_plan *plan = NULL;
             struct sr_err err = {0};
             file.data[i] ^= (uint8_t)(1U << (i % 8));
-            shipped_write(world, name, file.data, file.size);
-            int status = shipped_plan(world, &anything, &plan, &err);
+            uploaded_write(world, name, file.data, file.size);
+            int status = uploaded_plan(world, &anything, &plan, &err);
             if (status != SR_CORRUPT && status != SR_REJECTED && status != SR_FORMAT) {
                 fail_msg("a flip at %zu of %s: %s", i, name, sr_status_text(status));
             }
@@ -252,11 +254,11 @@ static void test_every_flip_of_a_manifest_is_refused(void **state)
             file.data[i] ^= (uint8_t)(1U << (i % 8));
         }
         for (size_t size = 0; size < file.size; size += 17) {
-            shipped_write(world, name, file.data, size);
-            shipped_refused(world, &anything, SR_CORRUPT, "truncated: ");
+            uploaded_write(world, name, file.data, size);
+            assert_plan_fails(world, &anything, SR_CORRUPT, "truncated: ");
         }
-        shipped_write(world, name, file.data, file.size);
-        sr_plan_free(shipped_plan_ok(world, &anything));
+        uploaded_write(world, name, file.data, file.size);
+        sr_plan_free(uploaded_plan_ok(world, &anything));
         sr_buf_close(&file);
     }
     world_close(world);
@@ -268,15 +270,15 @@ static void test_another_one_in_its_place(void **state)
     char first[SR_OBJECT_NAME_BYTES_MAX];
     char second[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, first);
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, second);
-    struct sr_buf old = shipped_read(world, first);
-    struct sr_buf young = shipped_read(world, second);
-    shipped_write(world, first, young.data, young.size);
-    shipped_refused(world, &anything, SR_REJECTED, "swapped: ");
-    shipped_write(world, first, old.data, old.size);
-    shipped_write(world, second, old.data, old.size);
-    shipped_refused(world, &anything, SR_REJECTED, "stale: ");
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, first);
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, second);
+    struct sr_buf old = uploaded_read(world, first);
+    struct sr_buf young = uploaded_read(world, second);
+    uploaded_write(world, first, young.data, young.size);
+    assert_plan_fails(world, &anything, SR_REJECTED, "swapped: ");
+    uploaded_write(world, first, old.data, old.size);
+    uploaded_write(world, second, old.data, old.size);
+    assert_plan_fails(world, &anything, SR_REJECTED, "stale: ");
     sr_buf_close(&old);
     sr_buf_close(&young);
     world_close(world);
@@ -288,10 +290,10 @@ static void test_a_snapshot_that_is_gone(void **state)
     struct world *world = backup_world();
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
-    shipped_remove(world, name);
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
-    assert_true(shipped_has_note(plan, "were pruned or deleted"));
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
+    uploaded_remove(world, name);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
+    assert_true(plan_has_warning(plan, "were pruned or deleted"));
     assert_int_equal(plan->full_count, 1);
     sr_plan_free(plan);
     world_close(world);
@@ -303,20 +305,20 @@ static void test_changes_that_are_gone(void **state)
     struct sr_restore_options salvage = {.salvage = true};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     assert_true(all->step_count > 3);
     int64_t left = until_of(all->steps[all->step_count - 3]);
-    shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, name);
-    shipped_remove(world, name);
-    shipped_refused(world, &anything, SR_CORRUPT, "truncated: incremental backup");
-    struct sr_plan *plan = shipped_plan_ok(world, &salvage);
+    uploaded_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, name);
+    uploaded_remove(world, name);
+    assert_plan_fails(world, &anything, SR_CORRUPT, "truncated: incremental backup");
+    struct sr_plan *plan = uploaded_plan_ok(world, &salvage);
     check_steps(plan);
     assert_int_equal(plan->revision, left);
     assert_int_equal(plan->newest_revision, all->revision);
-    assert_true(shipped_has_note(plan, "are missing"));
+    assert_true(plan_has_warning(plan, "are missing"));
     sr_plan_free(plan);
     struct sr_restore_options before = {.revision = left}; /* what is behind it does not matter */
-    plan = shipped_plan_ok(world, &before);
+    plan = uploaded_plan_ok(world, &before);
     assert_int_equal(plan->revision, left);
     sr_plan_free(plan);
     sr_plan_free(all);
@@ -329,16 +331,16 @@ static void test_salvage_leaves_out_what_is_damaged(void **state)
     struct sr_restore_options salvage = {.salvage = true};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, name);
-    struct sr_buf file = shipped_read(world, name);
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, name);
+    struct sr_buf file = uploaded_read(world, name);
     file.data[file.size / 2] ^= 1;
-    shipped_write(world, name, file.data, file.size);
-    shipped_refused(world, &anything, SR_CORRUPT, "edited: ");
-    struct sr_plan *plan = shipped_plan_ok(world, &salvage);
+    uploaded_write(world, name, file.data, file.size);
+    assert_plan_fails(world, &anything, SR_CORRUPT, "edited: ");
+    struct sr_plan *plan = uploaded_plan_ok(world, &salvage);
     check_steps(plan); /* from the first snapshot on, nothing is lost */
     assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
-    assert_true(shipped_has_note(plan, "skipped: manifest"));
+    assert_true(plan_has_warning(plan, "skipped: manifest"));
     sr_plan_free(plan);
     sr_buf_close(&file);
     world_close(world);
@@ -347,26 +349,26 @@ static void test_salvage_leaves_out_what_is_damaged(void **state)
 static void test_salvage_goes_without_damaged_archives(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     struct sr_plan_exclusion without[] = {
         {SR_ARCHIVE_FULL, all->full[1]->body->sequence},
         {SR_ARCHIVE_INCREMENTAL, sr_plan_last(all)->body->sequence},
     };
     struct sr_restore_options salvage = {.salvage = true, .excluded = without, .excluded_count = 1};
     (void)state;
-    struct sr_plan *plan = shipped_plan_ok(world, &salvage);
+    struct sr_plan *plan = uploaded_plan_ok(world, &salvage);
     check_steps(plan);
     assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, all->revision);
-    assert_true(shipped_has_note(plan, "is corrupt"));
+    assert_true(plan_has_warning(plan, "is corrupt"));
     sr_plan_free(plan);
     salvage.excluded_count = 2;
-    plan = shipped_plan_ok(world, &salvage);
+    plan = uploaded_plan_ok(world, &salvage);
     check_steps(plan);
     assert_int_equal(plan->revision, sr_plan_last(all)->body->since_revision);
     sr_plan_free(plan);
     salvage.salvage = false; /* nothing is left out unless it was asked for */
-    plan = shipped_plan_ok(world, &salvage);
+    plan = uploaded_plan_ok(world, &salvage);
     assert_int_equal(plan->revision, all->revision);
     sr_plan_free(plan);
     sr_plan_free(all);
@@ -378,9 +380,9 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
 {
     struct world *world = world_open(365 * DAY);
     (void)state;
-    ship_some(world, 5);
+    write_keys(world, 5);
     world_run(world, MINUTE, SECOND);
-    ship_changes(world, 5);
+    run_incremental_backup(world, 5);
     int64_t before = sr_store_revision(world->fixture.store);
     uint64_t before_ms = world->now_ms;
     world->leader = 0;
@@ -388,14 +390,14 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
         applied(&world->fixture, put_text("again", "and again"));
     }
     applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
-    ship_some(world, 5);
+    write_keys(world, 5);
     fixture_finish_compaction(&world->fixture);
     world->leader = 1;
     world_run(world, 10 * MINUTE, SECOND);
-    ship_changes(world, 5);
-    ship_changes(world, 5);
+    run_incremental_backup(world, 5);
+    run_incremental_backup(world, 5);
 
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     check_steps(plan);
     assert_int_equal(plan->full_count, 2);
     assert_int_equal(plan->warning_count, 0);
@@ -404,18 +406,18 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
     assert_true(second > before + 50);
     sr_plan_free(plan);
     struct sr_restore_options wish = {.revision = before};
-    plan = shipped_plan_ok(world, &wish);
+    plan = uploaded_plan_ok(world, &wish);
     assert_int_equal(plan->revision, before);
     sr_plan_free(plan);
     wish.revision = before + 20;
-    shipped_refused(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
+    assert_plan_fails(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
     wish = (struct sr_restore_options){.time_ms = before_ms + SECOND / 2};
-    shipped_refused(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
+    assert_plan_fails(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
     wish =
         (struct sr_restore_options){.sequence = 1}; /* a restore test of it goes as far as it can */
-    plan = shipped_plan_ok(world, &wish);
+    plan = uploaded_plan_ok(world, &wish);
     assert_int_equal(plan->revision, before);
-    assert_true(shipped_has_note(plan, "are missing"));
+    assert_true(plan_has_warning(plan, "are missing"));
     sr_plan_free(plan);
     world_close(world);
 }
@@ -423,7 +425,7 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
 /* ---- What is kept back, and what no list has any more ---- */
 
 /* All that was shipped, in a place whose faults are the test's. */
-static void copy_all(struct world *world, struct memory_place *place)
+static void copy_all(struct world *world, struct memory_bucket *place)
 {
     static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
     for (size_t k = 0; k < 2; k++) {
@@ -431,13 +433,13 @@ static void copy_all(struct world *world, struct memory_place *place)
         for (size_t i = 0; i < objects.count; i++) {
             struct memory_object *object = memory_add(place, objects.names[i]);
             sr_buf_close(&object->data); /* it may have been there before */
-            object->data = shipped_read(world, objects.names[i]);
+            object->data = uploaded_read(world, objects.names[i]);
         }
         sr_free(objects.names);
     }
 }
 
-static int plan_of(struct memory_place *place, const struct sr_restore_options *wish,
+static int plan_of(struct memory_bucket *place, const struct sr_restore_options *wish,
                    struct sr_plan **ret, struct sr_err *err)
 {
     struct sr_target *target = memory_target(place);
@@ -450,19 +452,19 @@ static int plan_of(struct memory_place *place, const struct sr_restore_options *
 static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **state)
 {
     struct world *world = backup_world();
-    struct memory_place place = {.now_ms = &world->now_ms};
+    struct memory_bucket place = {.now_ms = &world->now_ms};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     char first[SR_OBJECT_NAME_BYTES_MAX];
     char second[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     copy_all(world, &place);
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, first);
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, second);
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, first);
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, second);
     memory_get_object(&place, first)->unreadable = true;
     fixture_ok(plan_of(&place, &anything, &plan, &err), &err);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
-    assert_true(shipped_has_note(plan, "cannot be read: "));
+    assert_true(plan_has_warning(plan, "cannot be read: "));
     int64_t base = until_of(sr_plan_base(plan));
     sr_plan_free(plan);
     struct sr_restore_options wish = {.revision = base - 1};
@@ -475,7 +477,7 @@ static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **sta
     fixture_ok(plan_of(&place, &anything, &plan, &err), &err);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
-    shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, second);
+    uploaded_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, second);
     memory_get_object(&place, second)->unreadable = true;
     assert_int_equal(plan_of(&place, &anything, &plan, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, second));
@@ -489,15 +491,15 @@ static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **sta
 static void test_what_could_not_be_removed_is_offered(void **state)
 {
     struct world *world = backup_world();
-    struct memory_place place = {.now_ms = &world->now_ms};
+    struct memory_bucket place = {.now_ms = &world->now_ms};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     (void)state;
     copy_all(world, &place);
     world->config.retention.last = 1;
     world->config.retention.incremental_days = 0;
-    ship_full(world);
-    ship_full(world);
+    run_full_backup(world);
+    run_full_backup(world);
     copy_all(world, &place);
     struct objects left = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(left.count, 2);
@@ -521,7 +523,7 @@ static void test_what_could_not_be_removed_is_offered(void **state)
 static void test_changes_that_are_there_twice_hide_none(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     const uint64_t last_ms = all->newest_ms;
     size_t middle = all->incremental_count / 2;
     Strongroom__Manifest *again = all->incrementals[middle]->body;
@@ -542,10 +544,10 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
                    SR_OBJECT_MANIFEST, name);
     again->object = object;
     fixture_ok(sr_manifest_sign(again, seed, &file, sha256, &err), &err);
-    shipped_write(world, name, file.data, file.size);
+    uploaded_write(world, name, file.data, file.size);
     for (uint64_t ms = from_ms; ms <= last_ms; ms += 500) {
         struct sr_restore_options wish = {.time_ms = ms};
-        struct sr_plan *plan = shipped_plan_ok(world, &wish);
+        struct sr_plan *plan = uploaded_plan_ok(world, &wish);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
         sr_plan_free(plan);
     }
@@ -558,7 +560,7 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
 static void test_two_that_ship_to_one_place_are_told_apart(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     struct sr_manifest *oldest = all->full[0];
     uint8_t seed[SR_SIGNING_BYTES] = {3};
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
@@ -573,10 +575,10 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
     char theirs[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 9, until_of(oldest), SR_OBJECT_MANIFEST,
                    theirs);
-    shipped_write(world, theirs, file.data, file.size);
-    shipped_refused(world, &anything, SR_REJECTED, "choose one with --signed-by");
+    uploaded_write(world, theirs, file.data, file.size);
+    assert_plan_fails(world, &anything, SR_REJECTED, "choose one with --signed-by");
     struct sr_restore_options wish = {.signed_by = all->fingerprint};
-    struct sr_plan *plan = shipped_plan_ok(world, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
     assert_int_equal(plan->full_count, 2);
     assert_int_equal(plan->revision, all->revision);
     sr_plan_free(plan);
@@ -590,7 +592,7 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
 static void test_for_whom_it_is_sealed(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     struct sr_recovery_private *other = NULL;
     struct sr_err err = {0};
     (void)state;

@@ -23,9 +23,9 @@ static void new_key(struct world *world)
 static void restart(struct world *world, unsigned number)
 {
     world_stop(world, number);
-    ship_changes(world, 2); /* the others go on */
+    run_incremental_backup(world, 2); /* the others go on */
     world_start(world, number);
-    ship_changes(world, 2);
+    run_incremental_backup(world, 2);
     world_run(world, 2 * MINUTE, SECOND);
 }
 
@@ -39,7 +39,7 @@ static void change_key(const unsigned order[3])
     for (unsigned i = 0; i < 3; i++) {
         restart(world, order[i]);
     }
-    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_restore_options){0});
+    struct sr_plan *plan = uploaded_plan_ok(world, &(struct sr_restore_options){0});
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     fixture_ok(sr_plan_check_key(plan, &world->recovery->public_half, &err), &err);
     sr_plan_free(plan);
@@ -71,7 +71,7 @@ static void test_nothing_is_written_and_the_new_key_restores(void **state)
     world_restart(world, 2);
     world_run(world, 10 * MINUTE, SECOND);
     assert_int_equal(snapshots(world), before + 1);
-    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_restore_options){0});
+    struct sr_plan *plan = uploaded_plan_ok(world, &(struct sr_restore_options){0});
     fixture_ok(sr_plan_check_key(plan, &world->recovery->public_half, &err), &err);
     sr_plan_free(plan);
     world_close(world);

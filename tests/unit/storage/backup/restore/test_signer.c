@@ -29,9 +29,9 @@ static void fingerprint_of(uint64_t removals, char out[SR_FINGERPRINT_CHARS + 1]
 static struct world *renewed_world(void)
 {
     struct world *world = backup_world();
-    world_reseal(world);
-    ship_changes(world, 5);
-    ship_changes(world, 5);
+    world_rotate_secret(world);
+    run_incremental_backup(world, 5);
+    run_incremental_backup(world, 5);
     return world;
 }
 
@@ -39,11 +39,11 @@ static struct world *renewed_world(void)
 static void expect_all(struct world *world, const char *signed_by)
 {
     struct sr_restore_options wish = {.signed_by = signed_by};
-    struct sr_plan *all = shipped_plan_ok(world, &wish);
+    struct sr_plan *all = uploaded_plan_ok(world, &wish);
     assert_int_equal(all->revision, sr_store_revision(world->fixture.store));
     for (int64_t revision = until_of(all->full[0]); revision <= all->revision; revision++) {
         struct sr_restore_options up_to = {.revision = revision, .signed_by = signed_by};
-        struct sr_plan *plan = shipped_plan_ok(world, &up_to);
+        struct sr_plan *plan = uploaded_plan_ok(world, &up_to);
         assert_int_equal(plan->revision, revision);
         assert_true(until_of(sr_plan_last(plan)) >= revision);
         assert_int_equal(plan->newest_revision, all->revision);
@@ -51,7 +51,7 @@ static void expect_all(struct world *world, const char *signed_by)
     }
     for (uint64_t ms = sr_plan_time(all->full[0]); ms <= all->newest_ms; ms += 3 * SECOND) {
         struct sr_restore_options up_to = {.time_ms = ms, .signed_by = signed_by};
-        struct sr_plan *plan = shipped_plan_ok(world, &up_to);
+        struct sr_plan *plan = uploaded_plan_ok(world, &up_to);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
         sr_plan_free(plan);
     }
@@ -66,7 +66,7 @@ static void test_what_was_shipped_before_is_restored(void **state)
     (void)state;
     fingerprint_of(0, old);
     fingerprint_of(1, present);
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 3); /* a new one came at once */
     assert_string_equal(plan->fingerprint, present);
     assert_int_equal(plan->warning_count, 0);
@@ -75,12 +75,12 @@ static void test_what_was_shipped_before_is_restored(void **state)
     expect_all(world, present);
     /* Who has the old paper is told. */
     struct sr_restore_options wish = {.signed_by = old};
-    plan = shipped_plan_ok(world, &wish);
+    plan = uploaded_plan_ok(world, &wish);
     assert_string_equal(plan->fingerprint, old);
     assert_int_equal(plan->full_count, 2);
     assert_true(plan->revision < sr_store_revision(world->fixture.store));
-    assert_true(shipped_has_note(plan, "THE REQUESTED SIGNER IS RETIRED"));
-    assert_true(shipped_has_note(plan, present));
+    assert_true(plan_has_warning(plan, "THE REQUESTED SIGNER IS RETIRED"));
+    assert_true(plan_has_warning(plan, present));
     sr_plan_free(plan);
     world_close(world);
 }
@@ -89,10 +89,10 @@ static void test_members_are_removed_again_and_again(void **state)
 {
     struct world *world = renewed_world();
     (void)state;
-    world_reseal(world); /* twice, before anything was shipped */
-    world_reseal(world);
-    ship_changes(world, 5);
-    world_reseal(world);
+    world_rotate_secret(world); /* twice, before anything was shipped */
+    world_rotate_secret(world);
+    run_incremental_backup(world, 5);
+    world_rotate_secret(world);
     world_run(world, MINUTE, SECOND); /* a snapshot, and nothing that follows it */
     expect_all(world, NULL);
     world_close(world);
@@ -105,10 +105,10 @@ static void test_what_has_an_earlier_name_of_the_target_is_restored(void **state
     (void)state;
     world->target.name = name;
     world_run(world, MINUTE, SECOND);
-    ship_changes(world, 5);
-    world_reseal(world);
-    ship_changes(world, 5);
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    run_incremental_backup(world, 5);
+    world_rotate_secret(world);
+    run_incremental_backup(world, 5);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     assert_string_equal(plan->full[0]->body->target, "far");
     assert_int_equal(plan->foreign, 0);
     sr_plan_free(plan);
@@ -122,11 +122,11 @@ static void test_many_removals_between_two_snapshots(void **state)
     struct world *world = renewed_world();
     (void)state;
     for (unsigned i = 0; i < 40; i++) {
-        world_reseal(world);
+        world_rotate_secret(world);
     }
-    ship_changes(world, 5);
+    run_incremental_backup(world, 5);
     struct sr_restore_options wish = {.sequence = 1};
-    struct sr_plan *plan = shipped_plan_ok(world, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
     assert_int_equal(plan->full[plan->full_count - 1]->body->n_retired_keys, 41);
     assert_int_equal(sr_plan_last(plan)->body->kind, SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(sr_plan_last(plan)->body->n_retired_keys, SR_INCREMENTAL_RETIRED_KEYS_MAX);
@@ -151,18 +151,18 @@ static void test_what_was_dropped_and_is_locked_is_offered(void **state)
     prune.sequence = &first;
     prune.n_sequence = 1;
     for (int type = 0; type < 2; type++) {
-        shipped_name(world, SR_ARCHIVE_FULL, (enum sr_object_type)type, 0, names[type]);
-        files[type] = shipped_read(world, names[type]);
+        uploaded_name(world, SR_ARCHIVE_FULL, (enum sr_object_type)type, 0, names[type]);
+        files[type] = uploaded_read(world, names[type]);
     }
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     fixture_flush(&world->fixture);
-    world_reseal(world);
-    ship_changes(world, 5);
+    world_rotate_secret(world);
+    run_incremental_backup(world, 5);
     for (int type = 0; type < 2; type++) {
-        shipped_write(world, names[type], files[type].data, files[type].size); /* as locked */
+        uploaded_write(world, names[type], files[type].data, files[type].size); /* as locked */
         sr_buf_close(&files[type]);
     }
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 3);
     sr_plan_free(plan);
     expect_all(world, NULL);
@@ -175,18 +175,18 @@ static void test_before_there_is_a_snapshot_by_the_new_key(void **state)
     char present[SR_FINGERPRINT_CHARS + 1];
     struct world *world = backup_world();
     (void)state;
-    world_reseal(world);
+    world_rotate_secret(world);
     for (unsigned i = 0; i < 3; i++) {
-        ship_some(world, 5);
+        write_keys(world, 5);
         world->now_ms += MINUTE;
         sr_backup_job_step(&world->members[1].changes);
         sr_backup_job_step(&world->members[2].changes);
     }
     fingerprint_of(1, present);
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 2);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
-    assert_true(shipped_has_note(plan, present));
+    assert_true(plan_has_warning(plan, present));
     sr_plan_free(plan);
     expect_all(world, NULL);
     world_close(world);
@@ -213,21 +213,21 @@ static void forge(struct world *world, Strongroom__Manifest *said, uint64_t remo
     said->versions++; /* so that it is another one */
     world_secret_of(removals, secret);
     fixture_ok(sr_manifest_sign(said, secret, &file, sha256, &err), &err);
-    shipped_write(world, name, file.data, file.size);
+    uploaded_write(world, name, file.data, file.size);
     sr_buf_close(&file);
 }
 
 static void test_a_later_snapshot_of_who_was_removed(void **state)
 {
     struct world *world = renewed_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     (void)state;
     forge(world, all->full[1]->body, 0, 99, all->revision + 1000);
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 3);
     assert_int_equal(plan->revision, all->revision);
     assert_int_equal(plan->newest_revision, all->revision);
-    assert_true(shipped_has_note(plan, "which a removed member has"));
+    assert_true(plan_has_warning(plan, "which a removed member has"));
     sr_plan_free(plan);
     expect_all(world, NULL);
     expect_all(world, all->fingerprint);
@@ -239,17 +239,17 @@ static void test_a_later_snapshot_of_who_was_removed(void **state)
 static void test_a_snapshot_in_the_place_of_one_that_is_gone(void **state)
 {
     struct world *world = renewed_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
-    shipped_remove(world, name);
+    uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
+    uploaded_remove(world, name);
     struct sr_restore_options wish = {.revision = until_of(all->full[1]) - 1};
     forge(world, all->full[0]->body, 0, all->full[0]->body->sequence, until_of(all->full[0]));
-    shipped_refused(world, &wish, SR_NOT_FOUND, "is before the oldest full backup");
-    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    assert_plan_fails(world, &wish, SR_NOT_FOUND, "is before the oldest full backup");
+    struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 2);
-    assert_true(shipped_has_note(plan, "which a removed member has"));
+    assert_true(plan_has_warning(plan, "which a removed member has"));
     sr_plan_free(plan);
     sr_plan_free(all);
     world_close(world);
@@ -260,7 +260,7 @@ static void test_changes_of_who_was_removed(void **state)
 {
     struct world *world = renewed_world();
     struct sr_restore_options wish = {.sequence = 1};
-    struct sr_plan *all = shipped_plan_ok(world, &wish);
+    struct sr_plan *all = uploaded_plan_ok(world, &wish);
     uint64_t last_sequence = sr_plan_last(all)->body->sequence;
     (void)state;
     for (size_t i = 0; i < all->incremental_count; i++) {
@@ -268,7 +268,7 @@ static void test_changes_of_who_was_removed(void **state)
         char name[SR_OBJECT_NAME_BYTES_MAX];
         sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, one->body->sequence, until_of(one),
                        SR_OBJECT_MANIFEST, name);
-        struct sr_buf good = shipped_read(world, name);
+        struct sr_buf good = uploaded_read(world, name);
         uint64_t versions = one->body->versions + 1; /* as forge says */
         forge(world, one->body, 0, one->body->sequence, until_of(one));
         for (int64_t revision = one->body->since_revision; revision <= until_of(one) + 1;
@@ -276,7 +276,7 @@ static void test_changes_of_who_was_removed(void **state)
             struct sr_restore_options up_to = {.revision = revision, .sequence = 1};
             struct sr_plan *plan = NULL;
             struct sr_err err = {0};
-            (void)shipped_plan(world, &up_to, &plan, &err);
+            (void)uploaded_plan(world, &up_to, &plan, &err);
             for (size_t step = 0; step < plan->step_count; step++) {
                 const Strongroom__Manifest *said = plan->steps[step]->body;
                 assert_false(said->kind == SR_ARCHIVE_INCREMENTAL &&
@@ -284,7 +284,7 @@ static void test_changes_of_who_was_removed(void **state)
             }
             sr_plan_free(plan);
         }
-        shipped_write(world, name, good.data, good.size);
+        uploaded_write(world, name, good.data, good.size);
         sr_buf_close(&good);
     }
     /* Behind the last, and beyond all. */
@@ -302,7 +302,7 @@ static void test_the_same_changes_once_more(void **state)
 {
     struct world *world = renewed_world();
     struct sr_restore_options wish = {.sequence = 1};
-    struct sr_plan *all = shipped_plan_ok(world, &wish);
+    struct sr_plan *all = uploaded_plan_ok(world, &wish);
     (void)state;
     for (size_t i = 1; i < all->incremental_count; i++) {
         struct sr_manifest *one = all->incrementals[i];
@@ -313,14 +313,14 @@ static void test_the_same_changes_once_more(void **state)
         for (int64_t revision = one->body->since_revision + 1; revision <= until_of(one);
              revision++) {
             struct sr_restore_options up_to = {.revision = revision, .sequence = 1};
-            struct sr_plan *plan = shipped_plan_ok(world, &up_to);
+            struct sr_plan *plan = uploaded_plan_ok(world, &up_to);
             assert_int_equal(plan->revision, revision);
             assert_int_equal(sr_plan_last(plan)->body->sequence, sequence);
             sr_plan_free(plan);
         }
         sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 1, until_of(one),
                        SR_OBJECT_MANIFEST, name);
-        shipped_remove(world, name);
+        uploaded_remove(world, name);
     }
     sr_plan_free(all);
     world_close(world);
@@ -330,7 +330,7 @@ static void test_the_same_changes_once_more(void **state)
 static void test_another_successor(void **state)
 {
     struct world *world = renewed_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     Strongroom__Manifest *said = all->full[2]->body;
     uint8_t old[SR_BACKUP_SECRET_BYTES];
     uint8_t own[SR_BACKUP_SECRET_BYTES];
@@ -342,7 +342,7 @@ static void test_another_successor(void **state)
     fixture_ok(sr_ed25519_public(own, key, &err), &err);
     fixture_ok(sr_rotation_chain_sign(old, key, said->retired_keys[0]->signature.data, &err), &err);
     forge(world, said, 55, 99, all->revision + 1000);
-    shipped_refused(world, &anything, SR_REJECTED, "choose one with --signed-by");
+    assert_plan_fails(world, &anything, SR_REJECTED, "choose one with --signed-by");
     expect_all(world, all->fingerprint);
     sr_plan_free(all);
     world_close(world);
@@ -352,7 +352,7 @@ static void test_another_successor(void **state)
 
 static void expect_verified(struct world *world, size_t slice, uint64_t foreign)
 {
-    struct sr_target *target = shipped_target(world);
+    struct sr_target *target = uploaded_target(world);
     struct sr_verify verify = {.targets = {&target, 1}, .batch_size = slice};
     struct sr_verified verified = {0};
     struct sr_err err = {0};
@@ -370,7 +370,7 @@ static void expect_verified(struct world *world, size_t slice, uint64_t foreign)
 static void test_what_was_shipped_before_is_verified(void **state)
 {
     struct world *world = renewed_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     (void)state;
     for (size_t slice = 1; slice < 12; slice++) {
         expect_verified(world, slice, 0);

@@ -57,7 +57,7 @@ static void test_every_revision(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
-    struct sr_plan *all = shipped_plan_ok(world, &anything);
+    struct sr_plan *all = uploaded_plan_ok(world, &anything);
     (void)state;
     for (int64_t revision = all->full[0]->body->until_revision; revision <= all->revision;
          revision++) {
@@ -84,10 +84,10 @@ static void test_every_few_seconds(void **state)
     uint64_t times[200];
     size_t count = 0;
     (void)state;
-    ship_some(world, 5);
+    write_keys(world, 5);
     world_run(world, MINUTE, SECOND);
     for (unsigned i = 0; i < 120; i++) {
-        ship_some(world, i % 3);
+        write_keys(world, i % 3);
         world_run(world, SECOND, SECOND);
         revisions[count] = sr_store_revision(world->fixture.store);
         times[count++] = world->now_ms;

@@ -30,7 +30,7 @@ static struct far *far_make(struct world *world)
     struct far *far = sr_zalloc(sizeof(*far));
     far->world = world;
     for (size_t i = 0; i < TARGETS_MAX; i++) {
-        far->targets[i] = shipped_target(world);
+        far->targets[i] = uploaded_target(world);
     }
     struct objects full = world_objects(world, SR_ARCHIVE_FULL);
     struct objects changes = world_objects(world, SR_ARCHIVE_INCREMENTAL);
@@ -121,7 +121,7 @@ static void expect_fault(struct far *far, const char *sentence)
         struct sr_verify verify = looking(far, closed == 1 ? 1 : TARGETS_MAX);
         verify.key = closed == 1 ? NULL : verify.key;
         look_ok(far, &verify);
-        bool told = shipped_has_note(far->verified.plan, sentence);
+        bool told = plan_has_warning(far->verified.plan, sentence);
         for (size_t i = 0; i < far->bad; i++) {
             told = told || strstr(far->faults[i], sentence) != NULL;
         }
@@ -181,7 +181,7 @@ static void test_who_signed_and_how_far(void **state)
         "SHA256:0000000000000000000000000000000000000000000000000000000000000000";
     look_ok(far, &verify);
     assert_int_equal(far->verified.faults, far->snapshots + far->changes);
-    assert_true(shipped_has_note(far->verified.plan, "foreign: it is signed by"));
+    assert_true(plan_has_warning(far->verified.plan, "foreign: it is signed by"));
     verify = looking(far, 2);
     verify.options.revision_min = sr_store_revision(far->world->fixture.store);
     look_ok(far, &verify);
@@ -189,7 +189,7 @@ static void test_who_signed_and_how_far(void **state)
     verify.options.revision_min++;
     look_ok(far, &verify);
     assert_int_equal(far->verified.faults, 1);
-    assert_true(shipped_has_note(far->verified.plan, "stale: the backups end at"));
+    assert_true(plan_has_warning(far->verified.plan, "stale: the backups end at"));
     struct sr_err err = {0};
     verify.options.cluster_id = FIXTURE_CLUSTER + 1;
     assert_int_equal(look(far, &verify, &err), SR_NOT_FOUND);
@@ -200,14 +200,14 @@ static void test_who_signed_and_how_far(void **state)
 static void name_of(struct far *far, enum sr_archive_kind kind, enum sr_object_type type, int at,
                     char out[SR_OBJECT_NAME_BYTES_MAX])
 {
-    shipped_name(far->world, kind, type, at, out);
+    uploaded_name(far->world, kind, type, at, out);
 }
 
 static void flip(struct far *far, const char *name, size_t at)
 {
-    struct sr_buf file = shipped_read(far->world, name);
+    struct sr_buf file = uploaded_read(far->world, name);
     file.data[at] ^= 4;
-    shipped_write(far->world, name, file.data, file.size);
+    uploaded_write(far->world, name, file.data, file.size);
     sr_buf_close(&file);
 }
 
@@ -219,19 +219,19 @@ static void test_any_object(void **state)
         char name[SR_OBJECT_NAME_BYTES_MAX];
         name_of(far, i % 2 == 0 ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL,
                 i % 4 < 2 ? SR_OBJECT_ARCHIVE : SR_OBJECT_MANIFEST, i / 4 == 0 ? 0 : -2, name);
-        struct sr_buf file = shipped_read(far->world, name);
+        struct sr_buf file = uploaded_read(far->world, name);
         const size_t places[] = {0, file.size / 2, file.size - 1};
         for (size_t k = 0; k < 3; k++) {
             flip(far, name, places[k]);
             expect_fault(far, i % 4 < 2 ? "edited: " : "skipped: manifest");
-            shipped_write(far->world, name, file.data, places[k]);
+            uploaded_write(far->world, name, file.data, places[k]);
             expect_fault(far, i % 4 < 2 ? "truncated: " : "skipped: manifest");
-            shipped_write(far->world, name, file.data, file.size);
+            uploaded_write(far->world, name, file.data, file.size);
         }
         sr_buf_append_u8(&file, 0);
-        shipped_write(far->world, name, file.data, file.size);
+        uploaded_write(far->world, name, file.data, file.size);
         expect_fault(far, "edited: ");
-        shipped_write(far->world, name, file.data, file.size - 1);
+        uploaded_write(far->world, name, file.data, file.size - 1);
         sr_buf_close(&file);
     }
     struct sr_verify verify = looking(far, 2);
@@ -266,12 +266,12 @@ static void test_a_group_within(void **state)
     flip(far, name, SR_ARCHIVE_GROUP_BYTES + 5);
     expect_fault(far, "its manifest between bytes 8388608 and 16777216");
     flip(far, name, SR_ARCHIVE_GROUP_BYTES + 5);
-    struct sr_buf file = shipped_read(far->world, name);
+    struct sr_buf file = uploaded_read(far->world, name);
     assert_true(file.size > 2 * SR_ARCHIVE_GROUP_BYTES);
     const size_t sizes[] = {SR_ARCHIVE_GROUP_BYTES - 1, SR_ARCHIVE_GROUP_BYTES,
                             2 * SR_ARCHIVE_GROUP_BYTES};
     for (size_t i = 0; i < 3; i++) {
-        shipped_write(far->world, name, file.data, sizes[i]);
+        uploaded_write(far->world, name, file.data, sizes[i]);
         expect_fault(far, "truncated: ");
     }
     sr_buf_close(&file);
@@ -280,9 +280,9 @@ static void test_a_group_within(void **state)
 
 static void move(struct far *far, const char *from, const char *to)
 {
-    struct sr_buf file = shipped_read(far->world, from);
-    shipped_remove(far->world, from);
-    shipped_write(far->world, to, file.data, file.size);
+    struct sr_buf file = uploaded_read(far->world, from);
+    uploaded_remove(far->world, from);
+    uploaded_write(far->world, to, file.data, file.size);
     sr_buf_close(&file);
 }
 
@@ -361,7 +361,7 @@ static void test_slices_miss_what_is_missing(void **state)
             verify.options.revision_min = 0;
             look_ok(far, &verify);
             assert_int_equal(far->verified.faults > 0, at > 0 && at + 1 < far->changes);
-            assert_int_equal(shipped_has_note(far->verified.plan, "were pruned or deleted"),
+            assert_int_equal(plan_has_warning(far->verified.plan, "were pruned or deleted"),
                              at == 0);
         }
         move(far, "away", name);
