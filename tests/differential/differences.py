@@ -84,7 +84,7 @@ MEANT = {
     "A transaction with two inner ones, of which the first puts a key and the second deletes it":
         deletes_what_a_sibling_put,
     "A transaction in which both a put and a range fail": tells_another_error,
-    "Leases in answers with `keys_only`": loses_leases,
+    "Leases in responses with `keys_only`": loses_leases,
     "A request that is neither valid nor permitted": says_nothing_to_strangers,
     "HashKV with a negative revision": hashes_nothing,
     "HashKV at a revision that history was compacted to": remembers_a_hash,
