@@ -137,20 +137,11 @@ static bool responses_full(const struct rpc_connection *connection)
            (connection->responses_queued > 0 && rpc_budget_responses_full(connection->loop));
 }
 
-/* Whether @call waits for the end of the iteration. Later unary calls then wait, too. */
-static bool is_deferred(const struct rpc_call *call)
-{
-    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
-    struct sr_bytes message = {call->body.data, call->body.size};
-    return (handler->on_prefetch != NULL &&
-            handler->on_prefetch(handler->arg, call->call.path, message)) ||
-           call->connection->ready_count > 0;
-}
-
 static void message_complete(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
-    if (is_deferred(call) || responses_full(connection) || !rpc_budget_can_dispatch(call)) {
+    if (connection->ready_count > 0 || responses_full(connection) ||
+        !rpc_budget_can_dispatch(call)) {
         call->state = RPC_CALL_READY;
         connection->ready_count++;
         return;

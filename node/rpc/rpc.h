@@ -33,10 +33,6 @@ struct sr_rpc_page {
 struct sr_rpc_handler {
     /* Handles a complete request. The response may be sent later (call.h). */
     void (*on_call)(void *arg, struct sr_call *call);
-    /* Previews the @message of a unary call, which may be compressed or JSON. Returns true if it
-     * started a memory prefetch; on_call is then deferred to the end of the iteration. May be
-     * NULL. */
-    bool (*on_prefetch)(void *arg, const char *path, struct sr_bytes message);
     /* Whether @path takes a stream of messages. If so, on_call gets the first, and on_message the
      * rest. May be NULL. */
     bool (*is_stream)(void *arg, const char *path);

@@ -85,15 +85,6 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
     return subject;
 }
 
-void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
-{
-    struct sr_subject subject = sr_subject_named(cipher, prefix);
-    pthread_rwlock_rdlock(&cipher->table->lock);
-    sr_subject_index_prefetch(cipher->table, subject.id, cipher->prefetched.id);
-    pthread_rwlock_unlock(&cipher->table->lock);
-    cipher->prefetched = subject;
-}
-
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                         struct sr_bytes value, uint8_t *out)
 {

@@ -31,10 +31,6 @@ size_t sr_subject_size_in(struct sr_bytes ciphertext);
 struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_bytes name,
                                 struct sr_bytes ciphertext);
 
-/* Prefetches the key of the subject @prefix into the CPU cache before encryption. That takes two
- * dependent memory reads, so each call starts the first for its own subject and the second for the
- * previous call's. */
-void sr_subject_prefetch(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
 /* Encrypts @value of the record @name, whose first @subject_size bytes are its subject. @out needs
  * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key already has a row. */
 bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,

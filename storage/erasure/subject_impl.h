@@ -57,7 +57,6 @@ struct sr_subject_cipher {
     struct sr_digest *digest;
     struct sr_gcm *gcm; /* keeps the last key that it was given */
     uint32_t as_of;
-    struct sr_subject prefetched; /* the last one of sr_subject_prefetch */
 };
 
 static inline struct sr_subject_row *sr_subjects_row(const struct sr_subjects *table,
@@ -65,10 +64,6 @@ static inline struct sr_subject_row *sr_subjects_row(const struct sr_subjects *t
 {
     return &table->blocks[number / BLOCK_ROWS][number % BLOCK_ROWS];
 }
-
-/* With the lock: prefetches the slot of @id and the row of @earlier_id. */
-void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
-                               const uint8_t *earlier_id);
 
 /* With the lock: as sr_subjects_find. */
 enum sr_subject_state sr_subjects_find_locked(const struct sr_subjects *table,

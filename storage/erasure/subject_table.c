@@ -98,18 +98,6 @@ static void index_set(const struct sr_subjects *table, struct sr_subject_index i
     *slot_of(table, index, id) = tag_of(id) | (number + 1);
 }
 
-void sr_subject_index_prefetch(const struct sr_subjects *table, const uint8_t *id,
-                               const uint8_t *earlier_id)
-{
-    struct sr_subject_index index = table->index;
-    __builtin_prefetch(&index.slots[home_of(table, index, id)]);
-    uint32_t slot = index.slots[probe(index, home_of(table, index, earlier_id), earlier_id)];
-    if (slot != 0) {
-        __builtin_prefetch(row_in(table, slot));
-        __builtin_prefetch(&row_in(table, slot)->has_predecessor);
-    }
-}
-
 /* The larger index gets the rows in their order, so a subject's newest one wins. */
 static void index_reserve(struct sr_subjects *table)
 {

@@ -85,9 +85,6 @@ void sr_scan_close(struct sr_scan *scan); /* before its view; accepts NULL */
  * read the newest versions. */
 struct sr_view *sr_writer_view(struct sr_store *store);
 
-#define SR_PREFETCH_KEYS_MAX 16
-/* A hint: these keys, SR_PREFETCH_KEYS_MAX at most, are about to be looked up. */
-void sr_writer_prefetch(struct sr_store *store, const struct sr_bytes *keys, size_t count);
 /* Hints that @key will be looked up in a later batch. The caller closes the writer's view. */
 void sr_writer_prefetch_lookup(struct sr_store *store, struct sr_bytes key);
 

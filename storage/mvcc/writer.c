@@ -39,13 +39,6 @@ struct sr_view *sr_writer_view(struct sr_store *store)
     return view;
 }
 
-void sr_writer_prefetch(struct sr_store *store, const struct sr_bytes *keys, size_t count)
-{
-    if (count > 1 && sr_view_is_open(sr_writer_view(store))) {
-        sr_memtables_prefetch_keys(store->writer->tables, SR_TABLES, keys, count);
-    }
-}
-
 /* Returns the cache slot for @name. The last block of an encrypted name serves as a hash. */
 static struct sr_lookup *slot_of(const struct sr_store *store, const struct sr_idx_key *name)
 {

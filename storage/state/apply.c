@@ -119,6 +119,10 @@ static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
 static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t term,
                         const struct sr_outcome_sink *sink, struct sr_err *err)
 {
+    struct sr_put_command put;
+    if (sr_put_command_unpack(packed, &put)) {
+        return apply_command(store, &put.command, term, sink, err);
+    }
     const Strongroom__Command *command =
         sr_command_unpack(&store->apply_context->arena, packed, err);
     int status = command == NULL ? err->status : apply_command(store, command, term, sink, err);
@@ -130,31 +134,6 @@ static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t
     return status;
 }
 
-/* Applies the next run of puts in @batch, prefetching their keys first, and then the command that
- * ends the run, if any. */
-static int apply_next_commands(struct sr_store *store, struct sr_batch_reader *batch,
-                               const struct sr_outcome_sink *sink, struct sr_err *err)
-{
-    struct sr_put_command puts[SR_PREFETCH_KEYS_MAX];
-    struct sr_bytes keys[SR_PREFETCH_KEYS_MAX];
-    struct sr_bytes packed;
-    bool is_put = true;
-    size_t count = 0;
-    int status = SR_OK;
-    while (is_put && count < SR_PREFETCH_KEYS_MAX && sr_batch_next(batch, &packed)) {
-        is_put = sr_put_command_unpack(packed, &puts[count]);
-        if (is_put) {
-            keys[count] = sr_bytes_from(puts[count].put.key);
-            count++;
-        }
-    }
-    sr_writer_prefetch(store, keys, count);
-    for (size_t i = 0; status == SR_OK && i < count; i++) {
-        status = apply_command(store, &puts[i].command, batch->term, sink, err);
-    }
-    return status != SR_OK || is_put ? status : apply_packed(store, packed, batch->term, sink, err);
-}
-
 static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
                        const struct sr_outcome_sink *sink, struct sr_err *err)
 {
@@ -163,8 +142,9 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
     if (status == SR_OK) {
         status = enter_term(store, batch.term, err);
     }
-    while (status == SR_OK && batch.left > 0) {
-        status = apply_next_commands(store, &batch, sink, err);
+    struct sr_bytes packed;
+    while (status == SR_OK && sr_batch_next(&batch, &packed)) {
+        status = apply_packed(store, packed, batch.term, sink, err);
     }
     return status == SR_OK ? sr_audit_end_block(store, err) : status;
 }

@@ -237,7 +237,6 @@ void sr_api_free(struct sr_api *api)
 struct sr_rpc_handler sr_api_handler(struct sr_api *api)
 {
     return (struct sr_rpc_handler){.on_call = on_call,
-                                   .on_prefetch = api_prefetch_subject_key,
                                    .is_stream = is_stream,
                                    .on_idle_stream = api_stream_leader_error,
                                    .on_message = on_message,

@@ -24,18 +24,6 @@ static const struct sr_config *config_of(const struct sr_api *api)
     return api->env->config != NULL ? api->env->config : &none;
 }
 
-bool api_prefetch_subject_key(void *arg, const char *path, struct sr_bytes message)
-{
-    enum { KEY_TAG = 1 << 3 | 2 }; /* of PutRequest. Encoders write it first */
-    struct sr_api *api = arg;
-    struct sr_reader reader = sr_reader_of(message.data, message.size);
-    if (sr_read_u8(&reader) != KEY_TAG || strcmp(path, "/etcdserverpb.KV/Put") != 0) {
-        return false;
-    }
-    return sr_subject_encryptor_prefetch(api->encryptor,
-                                         sr_read_bytes(&reader, sr_read_varint(&reader)));
-}
-
 bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
                         Strongroom__Command *command)
 {

@@ -14,8 +14,6 @@ void api_erasure_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 void api_erasure_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 void api_erasure_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 
-/* As sr_rpc_handler.on_ahead: for a put below a subject, its key is fetched. */
-bool api_prefetch_subject_key(void *arg, const char *path, struct sr_bytes message);
 /* Seal the values of @command, which @pending is about to propose. False: the slot is free, and the
  * call has been answered or will run again. */
 bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,

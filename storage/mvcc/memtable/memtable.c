@@ -333,8 +333,9 @@ const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *curs
 
 /* ---- The memtable ---- */
 
-#define BUCKETS      ((size_t)262144)
-#define BUCKET_BYTES (BUCKETS * sizeof(uint64_t))
+#define PREFETCH_KEYS_MAX 16
+#define BUCKETS           ((size_t)262144)
+#define BUCKET_BYTES      (BUCKETS * sizeof(uint64_t))
 /* A bucket is the address of its first slot, and above that a bit for each of its keys, chosen by
  * the hash. So the search for a key that is not there seldom reads a slot. */
 #define ADDRESS_BITS 48
@@ -451,7 +452,7 @@ static void slot_publish(struct sr_memtable_index *index, struct sr_memtable_slo
 static void prefetch_slots(const struct sr_memtable_index *index, const uint32_t *hashes,
                            size_t count)
 {
-    const struct sr_memtable_slot *slots[SR_PREFETCH_KEYS_MAX];
+    const struct sr_memtable_slot *slots[PREFETCH_KEYS_MAX];
     size_t found = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -559,9 +560,9 @@ void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memta
     sr_check(memtable != from);
     while (next != NULL) {
         const struct sr_memtable_entry *entry = next;
-        uint32_t hashes[SR_PREFETCH_KEYS_MAX];
+        uint32_t hashes[PREFETCH_KEYS_MAX];
         size_t count = 0;
-        for (; next != NULL && count < SR_PREFETCH_KEYS_MAX; next = sr_memtable_log_next(next)) {
+        for (; next != NULL && count < PREFETCH_KEYS_MAX; next = sr_memtable_log_next(next)) {
             hashes[count++] = slot_of(next)->hash;
         }
         prefetch_slots(memtable->index, hashes, count);
@@ -606,20 +607,4 @@ const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tabl
         }
     }
     return entry;
-}
-
-void sr_memtables_prefetch_keys(struct sr_memtable *const *tables, size_t count,
-                                const struct sr_bytes *keys, size_t key_count)
-{
-    uint32_t hashes[SR_PREFETCH_KEYS_MAX];
-
-    sr_check(key_count <= SR_PREFETCH_KEYS_MAX && tables[0] != NULL);
-    for (size_t i = 0; i < key_count; i++) {
-        hashes[i] = hash_of(tables[0], keys[i]);
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (has_entries(tables[i])) {
-            prefetch_slots(tables[i]->index, hashes, key_count);
-        }
-    }
 }

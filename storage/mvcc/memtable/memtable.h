@@ -122,10 +122,6 @@ const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtab
 /* The same for the first of @count tables that has one. They share a hash key, and may be NULL. */
 const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tables, size_t count,
                                                  struct sr_bytes key, int64_t revision);
-/* Prefetches what sr_memtables_get will read for up to SR_PREFETCH_KEYS_MAX @keys, so that their
- * memory latencies overlap. */
-void sr_memtables_prefetch_keys(struct sr_memtable *const *tables, size_t count,
-                                const struct sr_bytes *keys, size_t key_count);
 /* Put @cursor before the first key at or after @key. With @above, the key must be greater. */
 void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtable *memtable,
                       struct sr_bytes key, bool above);

@@ -92,17 +92,6 @@ void sr_subject_encryptor_free(struct sr_subject_encryptor *encryptor)
     }
 }
 
-bool sr_subject_encryptor_prefetch(struct sr_subject_encryptor *encryptor, struct sr_bytes key)
-{
-    size_t size = encryptor->cipher == NULL
-                      ? 0
-                      : sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
-    if (size > 0) {
-        sr_subject_prefetch(encryptor->cipher, (struct sr_bytes){key.data, size});
-    }
-    return size > 0;
-}
-
 static bool is_configured(const struct sr_subject_encryptor *encryptor, struct sr_bytes key)
 {
     for (size_t i = 0; key.size <= SR_KEY_BYTES_MAX && i < encryptor->configured_count; i++) {

@@ -22,8 +22,6 @@ struct sr_subject_encryptor;
 struct sr_subject_encryptor *sr_subject_encryptor_new(struct sr_store *store);
 void sr_subject_encryptor_free(
     struct sr_subject_encryptor *encryptor); /* before its store; accepts NULL */
-/* Prefetches the subject key for @key. Returns false if @encryptor knows of no subject for it. */
-bool sr_subject_encryptor_prefetch(struct sr_subject_encryptor *encryptor, struct sr_bytes key);
 /* Encrypts the values of the otherwise complete @command. They are valid until the next call.
  * SUBJECTS_UNKNOWN: a key matches one of the @count patterns in @configured, but none of the
  * cluster's. TOO_MANY_REQUESTS: out of memory. */

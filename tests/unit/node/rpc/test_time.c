@@ -446,55 +446,6 @@ static void open_calls_are_bounded_by_memory(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.call_bytes), 0);
 }
 
-static char served[8]; /* the messages of one letter, in their order */
-
-static bool put_off_capitals(void *arg, const char *path, struct sr_bytes message)
-{
-    (void)arg;
-    (void)path;
-    return message.data[0] <= 'Z';
-}
-
-static void note_call(void *arg, struct sr_call *call)
-{
-    served[strlen(served)] = (char)call->message.data[0];
-    on_call(arg, call);
-}
-
-/* A whole call, within the present turn. */
-static void call_with(uint8_t stream, char letter)
-{
-    static const uint8_t headers[] = "\x83\x87\x84\x0f\x10\x10"
-                                     "application/grpc";
-    const uint8_t head[9] = {
-        [2] = sizeof(headers) - 1, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, [8] = stream};
-    const uint8_t data[] = {
-        [2] = 6, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, [8] = stream, [13] = 1, (uint8_t)letter};
-    fake_stream.events->on_data(fake_stream.arg, &fake_stream, head, sizeof(head));
-    fake_stream.events->on_data(fake_stream.arg, &fake_stream, headers, sizeof(headers) - 1);
-    fake_stream.events->on_data(fake_stream.arg, &fake_stream, data, sizeof(data));
-}
-
-static void calls_that_are_put_off_keep_their_order(void **state)
-{
-    static const uint8_t reset[] = {[2] = 4, NGHTTP2_RST_STREAM, [8] = 7, [12] = NGHTTP2_CANCEL};
-    (void)state;
-    answer_size = 1;
-    loop->handler.on_prefetch = put_off_capitals;
-    loop->handler.on_call = note_call;
-    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
-    receive(preface, sizeof(preface));
-    call_with(1, 'a');
-    call_with(3, 'B');
-    call_with(5, 'c');
-    call_with(7, 'D');
-    assert_string_equal(served, "a");
-    receive(reset, sizeof(reset));
-    assert_string_equal(served, "aBc");
-    call_with(9, 'e');
-    assert_string_equal(served, "aBce");
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -514,7 +465,6 @@ int main(void)
         TEST(unauthenticated_requests_leave_half_of_the_served_bytes),
         TEST(open_calls_are_bounded_by_memory),
         TEST(answers_that_nobody_takes_make_room),
-        TEST(calls_that_are_put_off_keep_their_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
