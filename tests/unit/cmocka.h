@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cmocka wants these headers before its own, in this order. And every test ignores SIGPIPE, as
- * the daemon does: the other side may hang up while something is written to it.
+ * Includes cmocka after the headers that it requires. Also makes every test ignore SIGPIPE, as the
+ * daemon does, because a peer may close a connection during a write.
  */
 #ifndef SR_TESTS_UNIT_CMOCKA_H
 #define SR_TESTS_UNIT_CMOCKA_H
@@ -11,10 +11,10 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-/* the next one needs those above */
+/* cmocka.h requires the headers above */
 #include <cmocka.h>
 
-/* cmocka 2 takes a common name for itself, and wants to know the sign of a range. */
+/* cmocka 2 defines `stop` as a macro, and its range assertions need an explicit signedness. */
 #ifdef assert_uint_in_range
 #undef stop
 #undef assert_in_range

@@ -1,11 +1,14 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests arenas and allocation failure injection.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <string.h>
 
 #include "base/alloc.h"
 
-static void arena_hands_out_aligned_pieces_up_to_its_limit(void **state)
+static void arena_allocations_are_aligned_and_limited(void **state)
 {
     (void)state;
     struct sr_arena arena;
@@ -28,7 +31,7 @@ static void arena_hands_out_aligned_pieces_up_to_its_limit(void **state)
     sr_arena_close(&arena);
 }
 
-static void a_try_allocation_fails_when_it_is_told_to(void **state)
+static void an_injected_failure_fails_one_allocation(void **state)
 {
     (void)state;
     sr_alloc_fail_nth(2);
@@ -59,8 +62,8 @@ static void an_arena_survives_a_failed_block(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(arena_hands_out_aligned_pieces_up_to_its_limit),
-        cmocka_unit_test(a_try_allocation_fails_when_it_is_told_to),
+        cmocka_unit_test(arena_allocations_are_aligned_and_limited),
+        cmocka_unit_test(an_injected_failure_fails_one_allocation),
         cmocka_unit_test(an_arena_survives_a_failed_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

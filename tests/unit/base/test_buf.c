@@ -1,11 +1,14 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests byte buffers, readers, and byte string comparison.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <string.h>
 
 #include "base/buf.h"
 
-static void what_is_written_reads_back(void **state)
+static void written_values_read_back(void **state)
 {
     (void)state;
     struct sr_buf buf = {0};
@@ -34,7 +37,7 @@ static void reading_past_the_end_fails_and_stays_failed(void **state)
     struct sr_reader reader = sr_reader_of(data, sizeof(data));
     assert_int_equal(sr_read_u32(&reader), 0);
     assert_true(reader.failed);
-    assert_int_equal(sr_read_u8(&reader), 0); /* though a byte is there */
+    assert_int_equal(sr_read_u8(&reader), 0); /* although a byte is available */
     assert_null(sr_read_bytes(&reader, 1).data);
     uint8_t copy[2] = {9, 9};
     sr_read_copy(&reader, copy, sizeof(copy));
@@ -76,7 +79,7 @@ static void bytes_order_as_memcmp_and_then_by_size(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_written_reads_back),
+        cmocka_unit_test(written_values_read_back),
         cmocka_unit_test(reading_past_the_end_fails_and_stays_failed),
         cmocka_unit_test(a_huge_size_does_not_wrap),
         cmocka_unit_test(consume_drops_from_the_front),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The memory limit, read from copies of the files that the kernel provides.
+ * Tests reading the cgroup memory limit, using copies of the kernel's files.
  */
 #include <ftw.h>
 #include <setjmp.h>

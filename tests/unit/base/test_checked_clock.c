@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How the checked clock follows a wall clock that jumps, is corrected, or is confirmed.
+ * Tests how the checked clock follows a wall clock that jumps, is corrected, or is confirmed.
  */
 #include "base/clock.h"
 #include "tests/unit/cmocka.h"

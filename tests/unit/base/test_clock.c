@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the monotonic clock, which can exclude the time during which the process was stopped.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <signal.h>
@@ -20,7 +23,7 @@ static void sleep_ms(unsigned ms)
     nanosleep(&span, NULL);
 }
 
-/* A process that stops itself; how long that was by its clock, in ms. */
+/* Forks a child that stops itself. Returns the length of the pause by the child's clock, in ms. */
 static unsigned stop_a_child(bool watched)
 {
     pid_t child = fork();
@@ -45,11 +48,12 @@ static unsigned stop_a_child(bool watched)
     return 10 * (unsigned)WEXITSTATUS(status);
 }
 
-static void time_in_which_a_process_stood_still_does_not_count(void **state)
+static void time_while_the_process_is_stopped_does_not_count(void **state)
 {
     (void)state;
     assert_true(stop_a_child(true) <= PAUSE_MS / 2);
-    assert_true(stop_a_child(false) >= PAUSE_MS - 20); /* a tool that is not watched */
+    assert_true(stop_a_child(false) >=
+                PAUSE_MS - 20); /* without sr_clock_watch, the pause counts */
 }
 
 static void sleeping_counts_and_the_clock_never_goes_back(void **state)
@@ -58,7 +62,7 @@ static void sleeping_counts_and_the_clock_never_goes_back(void **state)
     sr_clock_watch();
     uint64_t before_ns = sr_clock_monotonic_ns();
     uint64_t last_ns = before_ns;
-    sleep_ms(600); /* longer than a gap: others of this process ran */
+    sleep_ms(600); /* longer than the gap that counts as a pause, but other threads kept running */
     assert_true(sr_clock_monotonic_ns() - before_ns >= 400 * MS);
     for (unsigned i = 0; i < 200000; i++) {
         uint64_t now_ns = sr_clock_monotonic_ns();
@@ -67,7 +71,7 @@ static void sleeping_counts_and_the_clock_never_goes_back(void **state)
     }
 }
 
-static void a_wait_ends_in_time(void **state)
+static void a_timed_wait_returns_at_its_deadline(void **state)
 {
     (void)state;
     pthread_condattr_t attributes;
@@ -89,9 +93,9 @@ static void a_wait_ends_in_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(time_in_which_a_process_stood_still_does_not_count),
+        cmocka_unit_test(time_while_the_process_is_stopped_does_not_count),
         cmocka_unit_test(sleeping_counts_and_the_clock_never_goes_back),
-        cmocka_unit_test(a_wait_ends_in_time),
+        cmocka_unit_test(a_timed_wait_returns_at_its_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests error messages: prefixes, truncation, and the mapping of errno values.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <errno.h>
@@ -6,7 +9,7 @@
 
 #include "base/err.h"
 
-static void an_error_gains_context_on_its_way_up(void **state)
+static void prefixes_add_context_to_an_error(void **state)
 {
     (void)state;
     struct sr_err err = {0};
@@ -16,7 +19,7 @@ static void an_error_gains_context_on_its_way_up(void **state)
     assert_string_equal(err.text, "open log: segment 12: frame 7: bad tag");
 }
 
-static void a_long_chain_is_cut_and_stays_a_string(void **state)
+static void a_long_message_is_truncated_and_terminated(void **state)
 {
     (void)state;
     struct sr_err err = {0};
@@ -28,7 +31,7 @@ static void a_long_chain_is_cut_and_stays_a_string(void **state)
     assert_memory_equal(err.text, "layer number 99", 15);
 }
 
-static void a_shortage_is_not_a_broken_disk(void **state)
+static void resource_exhaustion_is_not_an_io_error(void **state)
 {
     (void)state;
     static const int shortages[] = {ENOSPC, EDQUOT, EMFILE, ENFILE, ENOMEM, ENOBUFS, EAGAIN};
@@ -39,15 +42,15 @@ static void a_shortage_is_not_a_broken_disk(void **state)
     assert_int_equal(sr_err_errno(&err, SR_IO, ENOSPC, "write"), SR_NO_SPACE);
     assert_string_equal(err.text, "write: No space left on device");
     assert_int_equal(sr_err_errno(&err, SR_IO, EIO, "sync"), SR_IO);
-    assert_int_equal(sr_err_errno(NULL, SR_IO, EIO, "nobody listens"), SR_IO);
+    assert_int_equal(sr_err_errno(NULL, SR_IO, EIO, "no error struct"), SR_IO);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_error_gains_context_on_its_way_up),
-        cmocka_unit_test(a_long_chain_is_cut_and_stays_a_string),
-        cmocka_unit_test(a_shortage_is_not_a_broken_disk),
+        cmocka_unit_test(prefixes_add_context_to_an_error),
+        cmocka_unit_test(a_long_message_is_truncated_and_terminated),
+        cmocka_unit_test(resource_exhaustion_is_not_an_io_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

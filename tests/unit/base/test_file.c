@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests atomic file replacement.
+ */
 #include "base/file.h"
 
 #include <fcntl.h>
@@ -25,7 +28,7 @@ static void expect(const char *path, const char *content)
     close(fd);
 }
 
-static void a_file_is_replaced_whole(void **state)
+static void a_file_is_replaced_atomically(void **state)
 {
     char path[64];
     char fresh[72];
@@ -36,7 +39,7 @@ static void a_file_is_replaced_whole(void **state)
     snprintf(fresh, sizeof(fresh), "%s.new", path);
     assert_int_equal(sr_file_replace(path, "first", 5, &err), SR_OK);
     expect(path, "first");
-    /* What a crash has left is in nobody's way. */
+    /* A temporary file left by a crash does not interfere. */
     assert_int_equal(sr_file_write(fresh, "a longer text that was cut", 26, &err), SR_OK);
     assert_int_equal(sr_file_replace(path, "2nd", 3, &err), SR_OK);
     expect(path, "2nd");
@@ -46,7 +49,7 @@ static void a_file_is_replaced_whole(void **state)
     unlink(path);
 }
 
-static void what_cannot_be_written_is_named(void **state)
+static void a_write_error_names_the_path(void **state)
 {
     char path[64];
     struct sr_err err = {0};
@@ -59,8 +62,8 @@ static void what_cannot_be_written_is_named(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_is_replaced_whole),
-                                       cmocka_unit_test(what_cannot_be_written_is_named)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_is_replaced_atomically),
+                                       cmocka_unit_test(a_write_error_names_the_path)};
     if (mkdtemp(dir) == NULL) {
         return 1;
     }

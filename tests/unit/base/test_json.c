@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the JSON writer.
+ */
 #include "base/json.h"
 
 #include <setjmp.h>
@@ -35,7 +38,7 @@ static void values_are_separated_and_lines_broken(void **state)
     sr_buf_close(&out);
 }
 
-static void text_stays_text(void **state)
+static void strings_are_escaped_and_valid_utf8(void **state)
 {
     struct sr_buf out = {0};
     struct sr_json json = {.out = &out};
@@ -49,6 +52,6 @@ static void text_stays_text(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(values_are_separated_and_lines_broken),
-                                       cmocka_unit_test(text_stays_text)};
+                                       cmocka_unit_test(strings_are_escaped_and_valid_utf8)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests log formats, escaping, line length limits, and the asynchronous writer.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <poll.h>
@@ -7,7 +10,7 @@
 
 #include "base/log.h"
 
-/* What sr_log writes to standard error for one line. */
+/* Captures the line that sr_log writes to standard error. */
 static size_t capture(char *out, size_t size, enum sr_log_level level, const char *value)
 {
     int ends[2];
@@ -65,7 +68,7 @@ static void a_line_stays_one_line_and_bounded(void **state)
     assert_null(strchr(line, '\x7f'));
 }
 
-/* One line of sr_log with @value in quotes and without. */
+/* Captures a line that contains @value both quoted and unquoted. */
 static size_t capture_values(char *out, size_t size, const char *value)
 {
     int ends[2];
@@ -84,7 +87,7 @@ static size_t capture_values(char *out, size_t size, const char *value)
     return (size_t)got;
 }
 
-static void quotes_in_values_do_not_end_them(void **state)
+static void quotes_in_values_are_escaped(void **state)
 {
     (void)state;
     char line[4096];
@@ -107,7 +110,7 @@ static void a_line_that_is_too_long_is_still_json(void **state)
     char line[8192];
     char value[5000];
     sr_log_init(SR_LOG_INFO, SR_LOG_JSON, "n1");
-    for (size_t i = 0; i < 3; i++) { /* cut at each place of an escaped pair */
+    for (size_t i = 0; i < 3; i++) { /* truncate at each offset in an escape sequence */
         memset(value, '"', sizeof(value) - 1);
         memset(value, 'x', i);
         value[sizeof(value) - 1] = '\0';
@@ -122,8 +125,8 @@ static void a_line_that_is_too_long_is_still_json(void **state)
     }
 }
 
-/* From here on a thread writes: the last test. */
-static void nobody_waits_for_who_reads_the_log(void **state)
+/* Starts the writer thread, so this must be the last test. */
+static void logging_does_not_block_on_a_slow_reader(void **state)
 {
     (void)state;
     enum { LINES = 10000 };
@@ -137,7 +140,7 @@ static void nobody_waits_for_who_reads_the_log(void **state)
     for (unsigned i = 0; i < LINES; i++) {
         sr_log(SR_LOG_INFO, "test", "a line", "number=%u", i);
     }
-    sr_log(SR_LOG_FATAL, "test", "last words", ""); /* gives up after a while */
+    sr_log(SR_LOG_FATAL, "test", "last words", ""); /* times out waiting for the writer */
     uint64_t dropped = sr_log_dropped();
     assert_true(dropped > 0 && dropped < LINES);
     size_t used = 0;
@@ -163,9 +166,9 @@ int main(void)
         cmocka_unit_test(logfmt_is_one_line_with_fields),
         cmocka_unit_test(json_has_the_same_fields),
         cmocka_unit_test(a_line_stays_one_line_and_bounded),
-        cmocka_unit_test(quotes_in_values_do_not_end_them),
+        cmocka_unit_test(quotes_in_values_are_escaped),
         cmocka_unit_test(a_line_that_is_too_long_is_still_json),
-        cmocka_unit_test(nobody_waits_for_who_reads_the_log),
+        cmocka_unit_test(logging_does_not_block_on_a_slow_reader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

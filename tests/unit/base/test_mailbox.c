@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests mailboxes: message order, capacity, and immediate and deferred wakeups.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <sched.h>
@@ -10,8 +13,8 @@
 #define PRODUCERS    4
 #define PER_PRODUCER 50000
 
-struct letter {
-    struct sr_msg mail;
+struct item {
+    struct sr_msg msg;
     unsigned producer;
     unsigned number;
 };
@@ -21,22 +24,22 @@ static void count_wakes(void *arg)
     ++*(unsigned *)arg;
 }
 
-static void letters_come_out_in_order_and_wake_once(void **state)
+static void messages_arrive_in_order_with_one_wakeup(void **state)
 {
     (void)state;
     unsigned wakes = 0;
     struct sr_mailbox box;
-    struct letter letters[3] = {{.number = 0}, {.number = 1}, {.number = 2}};
+    struct item items[3] = {{.number = 0}, {.number = 1}, {.number = 2}};
     sr_mailbox_init(&box, 2, count_wakes, &wakes);
-    assert_true(sr_mailbox_post(&box, &letters[0].mail));
-    assert_true(sr_mailbox_post(&box, &letters[1].mail));
-    assert_false(sr_mailbox_post(&box, &letters[2].mail)); /* the bound */
-    sr_mailbox_post_always(&box, &letters[2].mail);
+    assert_true(sr_mailbox_post(&box, &items[0].msg));
+    assert_true(sr_mailbox_post(&box, &items[1].msg));
+    assert_false(sr_mailbox_post(&box, &items[2].msg)); /* the mailbox is full */
+    sr_mailbox_post_always(&box, &items[2].msg);
     assert_int_equal(wakes, 1);
     assert_int_equal(sr_mailbox_count(&box), 3);
     unsigned number = 0;
-    for (struct sr_msg *mail = sr_mailbox_take(&box); mail != NULL; mail = mail->next) {
-        assert_int_equal(sr_container(mail, struct letter, mail)->number, number++);
+    for (struct sr_msg *msg = sr_mailbox_take(&box); msg != NULL; msg = msg->next) {
+        assert_int_equal(sr_container(msg, struct item, msg)->number, number++);
     }
     assert_int_equal(number, 3);
     assert_int_equal(sr_mailbox_count(&box), 0);
@@ -44,50 +47,50 @@ static void letters_come_out_in_order_and_wake_once(void **state)
     sr_mailbox_close(&box);
 }
 
-static void a_turn_wakes_at_its_end_and_delays_nobody_else(void **state)
+static void deferred_posts_wake_at_flush_and_do_not_delay_others(void **state)
 {
     (void)state;
     unsigned wakes = 0;
     struct sr_mailbox box;
-    struct sr_msg mail[2];
+    struct sr_msg msg[2];
     sr_mailbox_init(&box, 2, count_wakes, &wakes);
     sr_mailbox_defer_wakeups(true);
-    sr_mailbox_post_deferred(&box, &mail[0]);
-    sr_mailbox_post_deferred(&box, &mail[1]);
+    sr_mailbox_post_deferred(&box, &msg[0]);
+    sr_mailbox_post_deferred(&box, &msg[1]);
     assert_int_equal(wakes, 0);
     sr_mailbox_flush_wakeups();
     assert_int_equal(wakes, 1);
-    assert_ptr_equal(sr_mailbox_take(&box)->next, &mail[1]);
+    assert_ptr_equal(sr_mailbox_take(&box)->next, &msg[1]);
 
-    sr_mailbox_post_deferred(&box, &mail[0]);
-    sr_mailbox_post_always(&box, &mail[1]);
+    sr_mailbox_post_deferred(&box, &msg[0]);
+    sr_mailbox_post_always(&box, &msg[1]);
     assert_int_equal(wakes, 2);
     assert_non_null(sr_mailbox_take(&box));
     sr_mailbox_defer_wakeups(false);
-    assert_int_equal(wakes, 2); /* nothing is left to wake for */
+    assert_int_equal(wakes, 2); /* no wakeup is pending */
 
-    sr_mailbox_post_deferred(&box, &mail[0]);
+    sr_mailbox_post_deferred(&box, &msg[0]);
     assert_int_equal(wakes, 3);
     assert_non_null(sr_mailbox_take(&box));
     sr_mailbox_close(&box);
 }
 
-static void who_awaits_several_sleeps_until_they_are_there(void **state)
+static void a_wake_threshold_delays_the_wakeup(void **state)
 {
     (void)state;
     unsigned wakes = 0;
     struct sr_mailbox box;
-    struct sr_msg mail[2];
+    struct sr_msg msg[2];
     sr_mailbox_init(&box, 2, count_wakes, &wakes);
     sr_mailbox_defer_wakeups(true);
     sr_mailbox_set_wake_threshold(&box, 2);
     for (unsigned i = 0; i < 2; i++) {
-        sr_mailbox_post_deferred(&box, &mail[i]);
+        sr_mailbox_post_deferred(&box, &msg[i]);
         sr_mailbox_flush_wakeups();
         assert_int_equal(wakes, i);
     }
     assert_non_null(sr_mailbox_take(&box));
-    sr_mailbox_post_deferred(&box, &mail[0]);
+    sr_mailbox_post_deferred(&box, &msg[0]);
     sr_mailbox_defer_wakeups(false);
     assert_int_equal(wakes, 1);
     sr_mailbox_set_wake_threshold(&box, 0);
@@ -96,22 +99,22 @@ static void who_awaits_several_sleeps_until_they_are_there(void **state)
     sr_mailbox_close(&box);
 }
 
-static void a_list_keeps_its_order_behind_what_waits(void **state)
+static void a_posted_list_is_appended_in_order(void **state)
 {
     (void)state;
     unsigned wakes = 0;
     struct sr_mailbox box;
-    struct letter letters[4] = {{.number = 0}, {.number = 1}, {.number = 2}, {.number = 3}};
+    struct item items[4] = {{.number = 0}, {.number = 1}, {.number = 2}, {.number = 3}};
     sr_mailbox_init(&box, 10, count_wakes, &wakes);
-    sr_mailbox_post(&box, &letters[0].mail);
-    letters[1].mail.next = &letters[2].mail;
-    letters[2].mail.next = &letters[3].mail;
-    letters[3].mail.next = NULL;
-    sr_mailbox_post_list(&box, &letters[1].mail);
+    sr_mailbox_post(&box, &items[0].msg);
+    items[1].msg.next = &items[2].msg;
+    items[2].msg.next = &items[3].msg;
+    items[3].msg.next = NULL;
+    sr_mailbox_post_list(&box, &items[1].msg);
     sr_mailbox_post_list(&box, NULL);
     unsigned number = 0;
-    for (struct sr_msg *mail = sr_mailbox_take(&box); mail != NULL; mail = mail->next) {
-        assert_int_equal(sr_container(mail, struct letter, mail)->number, number++);
+    for (struct sr_msg *msg = sr_mailbox_take(&box); msg != NULL; msg = msg->next) {
+        assert_int_equal(sr_container(msg, struct item, msg)->number, number++);
     }
     assert_int_equal(number, 4);
     sr_mailbox_close(&box);
@@ -126,10 +129,10 @@ static void *produce(void *arg)
 {
     struct producer *producer = arg;
     for (unsigned i = 0; i < PER_PRODUCER; i++) {
-        struct letter *letter = sr_alloc(sizeof(*letter));
-        letter->producer = producer->id;
-        letter->number = i;
-        while (!sr_mailbox_post(producer->box, &letter->mail)) {
+        struct item *item = sr_alloc(sizeof(*item));
+        item->producer = producer->id;
+        item->number = i;
+        while (!sr_mailbox_post(producer->box, &item->msg)) {
             sched_yield();
         }
     }
@@ -151,13 +154,13 @@ static void many_threads_lose_nothing_and_keep_their_order(void **state)
     unsigned total = 0;
     while (total < PRODUCERS * PER_PRODUCER) {
         sr_mailbox_wait(&box, -1);
-        struct sr_msg *mail = sr_mailbox_take(&box);
-        while (mail != NULL) {
-            struct letter *letter = sr_container(mail, struct letter, mail);
-            mail = mail->next;
-            assert_int_equal(letter->number, next[letter->producer]++);
+        struct sr_msg *msg = sr_mailbox_take(&box);
+        while (msg != NULL) {
+            struct item *item = sr_container(msg, struct item, msg);
+            msg = msg->next;
+            assert_int_equal(item->number, next[item->producer]++);
             total++;
-            sr_free(letter);
+            sr_free(item);
         }
     }
     for (unsigned i = 0; i < PRODUCERS; i++) {
@@ -166,14 +169,14 @@ static void many_threads_lose_nothing_and_keep_their_order(void **state)
     sr_mailbox_close(&box);
 }
 
-static void a_kick_ends_a_wait_without_mail(void **state)
+static void a_wakeup_interrupts_a_wait_without_a_message(void **state)
 {
     (void)state;
     struct sr_mailbox box;
     sr_mailbox_init(&box, 1, NULL, NULL);
     sr_mailbox_wake(&box);
-    sr_mailbox_wait(&box, -1); /* would hang without the kick */
-    sr_mailbox_wait(&box, 1);  /* the kick is used up: this one times out */
+    sr_mailbox_wait(&box, -1); /* would hang without the wakeup */
+    sr_mailbox_wait(&box, 1);  /* the wakeup is consumed, so this times out */
     assert_null(sr_mailbox_take(&box));
     sr_mailbox_close(&box);
 }
@@ -181,12 +184,12 @@ static void a_kick_ends_a_wait_without_mail(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(letters_come_out_in_order_and_wake_once),
-        cmocka_unit_test(a_turn_wakes_at_its_end_and_delays_nobody_else),
-        cmocka_unit_test(who_awaits_several_sleeps_until_they_are_there),
-        cmocka_unit_test(a_list_keeps_its_order_behind_what_waits),
+        cmocka_unit_test(messages_arrive_in_order_with_one_wakeup),
+        cmocka_unit_test(deferred_posts_wake_at_flush_and_do_not_delay_others),
+        cmocka_unit_test(a_wake_threshold_delays_the_wakeup),
+        cmocka_unit_test(a_posted_list_is_appended_in_order),
         cmocka_unit_test(many_threads_lose_nothing_and_keep_their_order),
-        cmocka_unit_test(a_kick_ends_a_wait_without_mail),
+        cmocka_unit_test(a_wakeup_interrupts_a_wait_without_a_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests histogram buckets.
+ */
 #include "tests/unit/cmocka.h"
 
 #include "base/metrics.h"

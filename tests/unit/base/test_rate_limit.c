@@ -1,31 +1,34 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the byte rate limiter.
+ */
 #include "tests/unit/cmocka.h"
 
 #include "base/rate_limit.h"
 
 #define SECOND ((uint64_t)1000 * 1000 * 1000)
 
-static void what_was_saved_goes_at_once(void **state)
+static void a_burst_passes_without_delay(void **state)
 {
     (void)state;
     struct sr_rate rate;
     sr_rate_init(&rate, 1000, 0);
-    assert_int_equal(sr_rate_take(&rate, 100, SECOND), 0); /* a tenth of a second's */
+    assert_int_equal(sr_rate_take(&rate, 100, SECOND), 0); /* the burst is a tenth of a second */
     assert_int_equal(sr_rate_take(&rate, 500, SECOND), SECOND / 2);
-    /* However long the pause was. */
+    /* A long idle period does not increase the burst. */
     assert_int_equal(sr_rate_take(&rate, 100, 100 * SECOND), 0);
     assert_int_equal(sr_rate_take(&rate, 1000, 100 * SECOND), SECOND);
     sr_rate_close(&rate);
 }
 
-static void two_share_it(void **state)
+static void two_callers_share_the_rate(void **state)
 {
     (void)state;
     struct sr_rate rate;
     sr_rate_init(&rate, 64 * 1024 * 1024, 0);
     uint64_t now = SECOND;
     uint64_t bytes = 0;
-    for (int i = 0; i < 1000; i++) { /* each waits as long as it is told */
+    for (int i = 0; i < 1000; i++) { /* each caller waits for the returned delay */
         uint64_t first = sr_rate_take(&rate, 1024 * 1024, now);
         uint64_t second = sr_rate_take(&rate, 1024 * 1024, now);
         assert_true(second >= first);
@@ -38,7 +41,7 @@ static void two_share_it(void **state)
     sr_rate_close(&rate);
 }
 
-static void a_long_wait_pays_its_debt(void **state)
+static void waiting_pays_off_a_large_request(void **state)
 {
     (void)state;
     struct sr_rate rate;
@@ -49,7 +52,7 @@ static void a_long_wait_pays_its_debt(void **state)
     sr_rate_close(&rate);
 }
 
-static void none_is_no_limit(void **state)
+static void a_rate_of_zero_is_unlimited(void **state)
 {
     (void)state;
     struct sr_rate rate;
@@ -61,10 +64,10 @@ static void none_is_no_limit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_saved_goes_at_once),
-        cmocka_unit_test(two_share_it),
-        cmocka_unit_test(a_long_wait_pays_its_debt),
-        cmocka_unit_test(none_is_no_limit),
+        cmocka_unit_test(a_burst_passes_without_delay),
+        cmocka_unit_test(two_callers_share_the_rate),
+        cmocka_unit_test(waiting_pays_off_a_large_request),
+        cmocka_unit_test(a_rate_of_zero_is_unlimited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Times as people write them.
+ * Tests the parsing and formatting of RFC 3339 timestamps.
  */
 #include "tests/unit/cmocka.h"
 
@@ -12,12 +12,12 @@ static void check_time(const char *text, uint64_t ms)
 {
     uint64_t found = 0;
     if (!sr_rfc3339_parse(text, &found)) {
-        fail_msg("%s is not understood", text);
+        fail_msg("failed to parse %s", text);
     }
     assert_int_equal(found, ms);
 }
 
-static void test_texts(void **state)
+static void test_formatting(void **state)
 {
     char text[SR_RFC3339_CHARS];
     (void)state;
@@ -27,7 +27,7 @@ static void test_texts(void **state)
     assert_string_equal(sr_rfc3339_text(UINT64_MAX, text), "an unknown time");
 }
 
-static void test_what_is_a_time(void **state)
+static void test_parses_valid_times(void **state)
 {
     (void)state;
     check_time("2026-05-19T00:00:00Z", 1779148800000);
@@ -40,7 +40,7 @@ static void test_what_is_a_time(void **state)
     check_time("1970-01-01T00:00:00Z", 0);
 }
 
-static void test_what_is_none(void **state)
+static void test_rejects_invalid_times(void **state)
 {
     static const char *const texts[] = {"",
                                         "yesterday",
@@ -66,13 +66,13 @@ static void test_what_is_none(void **state)
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         uint64_t found = 7;
         if (sr_rfc3339_parse(texts[i], &found)) {
-            fail_msg("%s is taken for a time", texts[i]);
+            fail_msg("%s was accepted as a time", texts[i]);
         }
         assert_int_equal(found, 7);
     }
 }
 
-static void test_there_and_back(void **state)
+static void test_round_trips(void **state)
 {
     char text[SR_RFC3339_CHARS];
     uint64_t seed = 1;
@@ -97,10 +97,10 @@ static void test_a_date_bounds_a_day(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_texts),
-        cmocka_unit_test(test_what_is_a_time),
-        cmocka_unit_test(test_what_is_none),
-        cmocka_unit_test(test_there_and_back),
+        cmocka_unit_test(test_formatting),
+        cmocka_unit_test(test_parses_valid_times),
+        cmocka_unit_test(test_rejects_invalid_times),
+        cmocka_unit_test(test_round_trips),
         cmocka_unit_test(test_a_date_bounds_a_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

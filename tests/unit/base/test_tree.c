@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Copying what a member has left: all of it, or an error.
+ * Tests copying a data directory, which must copy everything or fail, and removing a directory tree
+ * gradually.
  */
 #include "tests/unit/cmocka.h"
 
@@ -17,7 +18,7 @@
 #include "base/tree.h"
 
 static char dir[64];
-static unsigned calls_left; /* of readdir until one fails; 0: none does */
+static unsigned calls_left; /* readdir calls until one fails; 0: none fails */
 
 static bool fails_now(void)
 {
@@ -101,7 +102,8 @@ static void everything_is_copied(void **state)
     }
 }
 
-/* A disk that is dying shows some of a directory and then fails: that is not all there is. */
+/* A failing disk may list part of a directory and then return an error. That must not be mistaken
+ * for the end of the directory. */
 static void a_directory_that_cannot_be_read_is_an_error(void **state)
 {
     (void)state;
@@ -110,7 +112,7 @@ static void a_directory_that_cannot_be_read_is_an_error(void **state)
         struct sr_err err = {0};
         calls_left = nth;
         int status = copy(&err);
-        if (calls_left > 0) { /* it was not called as often */
+        if (calls_left > 0) { /* there were fewer than nth calls */
             break;
         }
         assert_int_equal(status, SR_IO);
@@ -118,19 +120,19 @@ static void a_directory_that_cannot_be_read_is_an_error(void **state)
         failures++;
         assert_int_equal(sr_tree_remove(in_dir("to"), NULL), SR_OK);
     }
-    assert_true(failures >= 7); /* four names in log, three in state, and both ends */
+    assert_true(failures >= 7); /* four names in log, three in state, and the end of each */
 }
 
 #define LARGE ((off_t)100 * 1024 * 1024)
 
-/* A tree with a large file, of which a link elsewhere shows what is done to it, and with a link to
- * a file that is none of its own. */
+/* Creates a tree with a large file and a symbolic link to a file outside the tree. The hard link
+ * "shown" lets the test observe the large file after its removal. */
 static void make_tree(void)
 {
     char link_path[256];
-    write_file("none-of-its-own");
-    assert_int_equal(truncate(in_dir("none-of-its-own"), LARGE), 0);
-    snprintf(link_path, sizeof(link_path), "%s", in_dir("none-of-its-own"));
+    write_file("outside");
+    assert_int_equal(truncate(in_dir("outside"), LARGE), 0);
+    snprintf(link_path, sizeof(link_path), "%s", in_dir("outside"));
     assert_int_equal(symlink(link_path, in_dir("from/log/link")), 0);
     assert_int_equal(truncate(in_dir("from/state/data.mdb"), LARGE), 0);
     snprintf(link_path, sizeof(link_path), "%s", in_dir("from/state/data.mdb"));
@@ -144,7 +146,7 @@ static off_t size_of(const char *name)
     return info.st_size;
 }
 
-static void slowly_is_by_and_by(void **state)
+static void slow_removal_truncates_large_files_gradually(void **state)
 {
     struct sr_err err = {0};
     (void)state;
@@ -152,11 +154,12 @@ static void slowly_is_by_and_by(void **state)
     assert_int_equal(sr_tree_remove_slowly(in_dir("from"), NULL, &err), SR_OK);
     assert_int_equal(access(in_dir("from"), F_OK), -1);
     assert_in_range(size_of("shown"), 1, LARGE / 4);
-    assert_int_equal(size_of("none-of-its-own"), LARGE);
-    assert_int_equal(sr_tree_remove_slowly(in_dir("from"), NULL, &err), SR_OK); /* nothing there */
+    assert_int_equal(size_of("outside"), LARGE);
+    assert_int_equal(sr_tree_remove_slowly(in_dir("from"), NULL, &err),
+                     SR_OK); /* already removed */
 }
 
-static void slowly_until_it_is_stopped(void **state)
+static void slow_removal_skips_truncation_when_stopped(void **state)
 {
     struct sr_err err = {0};
     atomic_bool stop = true;
@@ -173,8 +176,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(everything_is_copied),
         TEST(a_directory_that_cannot_be_read_is_an_error),
-        TEST(slowly_is_by_and_by),
-        TEST(slowly_until_it_is_stopped),
+        TEST(slow_removal_truncates_large_files_gradually),
+        TEST(slow_removal_skips_truncation_when_stopped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the encoding of command batches in log entries.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <string.h>
@@ -44,7 +47,7 @@ static void commands_come_back_in_order(void **state)
     sr_buf_close(&buf);
 }
 
-static void an_empty_batch_is_one(void **state)
+static void an_empty_batch_is_valid(void **state)
 {
     (void)state;
     struct sr_buf buf = {0};
@@ -70,7 +73,7 @@ static void the_layout_is_fixed(void **state)
     sr_buf_close(&buf);
 }
 
-static void one_that_is_cut_anywhere_is_refused_at_once(void **state)
+static void a_truncated_batch_is_rejected_at_open(void **state)
 {
     (void)state;
     struct sr_buf buf = three_commands();
@@ -82,19 +85,19 @@ static void one_that_is_cut_anywhere_is_refused_at_once(void **state)
     sr_buf_close(&buf);
 }
 
-static void other_formats_are_refused(void **state)
+static void other_formats_are_rejected(void **state)
 {
     (void)state;
     for (size_t at = 0; at < 4; at++) {
         struct sr_buf buf = three_commands();
-        buf.data[at] ^= 0x40; /* all but the compatible features */
+        buf.data[at] ^= 0x40; /* only the compatible features byte may change */
         int expected = at == 0 ? SR_CORRUPT : at == 2 ? SR_OK : SR_FORMAT;
         assert_int_equal(open_status(buf.data, buf.size), expected);
         sr_buf_close(&buf);
     }
 }
 
-static void a_count_or_length_that_lies_is_refused(void **state)
+static void a_wrong_count_or_length_is_rejected(void **state)
 {
     (void)state;
     struct sr_buf buf = three_commands();
@@ -115,11 +118,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commands_come_back_in_order),
-        cmocka_unit_test(an_empty_batch_is_one),
+        cmocka_unit_test(an_empty_batch_is_valid),
         cmocka_unit_test(the_layout_is_fixed),
-        cmocka_unit_test(one_that_is_cut_anywhere_is_refused_at_once),
-        cmocka_unit_test(other_formats_are_refused),
-        cmocka_unit_test(a_count_or_length_that_lies_is_refused),
+        cmocka_unit_test(a_truncated_batch_is_rejected_at_open),
+        cmocka_unit_test(other_formats_are_rejected),
+        cmocka_unit_test(a_wrong_count_or_length_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

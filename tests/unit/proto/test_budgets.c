@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How the budgets follow the memory.
+ * Tests how memory budgets scale with the available memory.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What may go into the log, and that apply has room for all of it.
+ * Tests which commands may be proposed, and that apply has enough memory to unpack any of them.
  */
 #include "tests/unit/cmocka.h"
 
@@ -30,7 +30,7 @@ static struct sr_bytes bytes(const struct sr_buf *buf)
     return (struct sr_bytes){buf->data, buf->size};
 }
 
-/* ---- what is proposed ---- */
+/* ---- Proposals ---- */
 
 static void put_empty_txns(struct sr_buf *txn, size_t count)
 {
@@ -40,7 +40,7 @@ static void put_empty_txns(struct sr_buf *txn, size_t count)
     }
 }
 
-/* A transaction of @count empty ones, inside of @txn. */
+/* Appends to @txn a nested transaction that contains @count empty transactions. */
 static void put_txn_of_empty_ones(struct sr_buf *txn, size_t count)
 {
     struct sr_buf inner = {0};
@@ -52,8 +52,8 @@ static void put_txn_of_empty_ones(struct sr_buf *txn, size_t count)
     sr_buf_close(&op);
 }
 
-/* A transaction of many empty ones, which takes nearly all the memory that it may, and of a key of
- * @size bytes. */
+/* Returns a transaction that is close to the unpack memory limit: many empty transactions, and a
+ * key of @size bytes. */
 static struct sr_buf large_txn(size_t size)
 {
     struct sr_buf txn = {0};
@@ -97,9 +97,9 @@ static enum sr_api_error pack(const struct sr_buf *request, struct sr_buf *ret)
     return error;
 }
 
-/* The largest request that a node takes is a little less than the largest that it proposes: what is
- * around it in the log needs memory, too. */
-static void a_request_that_apply_had_no_room_for_is_refused(void **state)
+/* The largest request that a node can unpack is too large to propose, because the command around it
+ * needs memory too. */
+static void a_request_too_large_for_apply_is_rejected(void **state)
 {
     (void)state;
     size_t fits = 1;
@@ -125,7 +125,7 @@ static void a_request_that_apply_had_no_room_for_is_refused(void **state)
     sr_buf_close(&packed);
 }
 
-static void what_is_no_command_is_told_from_a_newer_one(void **state)
+static void invalid_commands_are_distinguished_from_newer_ones(void **state)
 {
     (void)state;
     static const struct {
@@ -135,12 +135,12 @@ static void what_is_no_command_is_told_from_a_newer_one(void **state)
     } cases[] = {
         {"", 0, SR_INVALID},                    /* without an operation */
         {"\xff", 1, SR_INVALID},                /* not protobuf */
-        {"\x52\x00", 2, SR_INVALID},            /* a change of the cluster that says nothing */
-        {"\x5a\x00", 2, SR_INVALID},            /* an off-site one */
+        {"\x52\x00", 2, SR_INVALID},            /* an empty cluster change */
+        {"\x5a\x00", 2, SR_INVALID},            /* an empty backup change */
         {"\x1a\x03xyz\x32\x00", 7, SR_INVALID}, /* a request id of three bytes */
         {"\x32\x00\xfa\x01\x00", 5, SR_FORMAT}, /* field 31 */
-        {"\x32\x03\xfa\x01\x00", 5, SR_FORMAT}, /* of the put */
-        {"\x32\x00", 2, SR_OK},                 /* an empty put: what is wrong is its answer */
+        {"\x32\x03\xfa\x01\x00", 5, SR_FORMAT}, /* field 31 inside the put */
+        {"\x32\x00", 2, SR_OK}, /* an empty put is a command; apply returns an error for it */
         {"\x1a\x10"
          "0123456789abcdef"
          "\x32\x00",
@@ -162,14 +162,14 @@ struct path {
     const ProtobufCFieldDescriptor *fields[PATH_MAX_FIELDS]; /* from the command inwards */
     size_t count;
     size_t tried;
-    size_t most; /* memory that one of them would take */
+    size_t most; /* the most memory that any command would need */
 };
 
-/* The memory that a command takes grows with its size, and this is quicker. */
+/* Memory use grows with the command's size, so the test scales down by this factor for speed. */
 #define SMALLER 8
 
-/* As many of the last field of @path as a part of a log entry has room for, each as short as can
- * be. */
+/* Fills a scaled-down log entry with minimal instances of the last field of @path, and records the
+ * memory needed to unpack it. */
 static void try_path(struct path *path)
 {
     const ProtobufCFieldDescriptor *last = path->fields[path->count - 1];
@@ -234,8 +234,8 @@ static void try_all(struct path *path, const ProtobufCMessageDescriptor *type)
     }
 }
 
-/* Whatever a field costs in memory, a log entry full of it can be applied. */
-static void apply_has_room_for_whatever_a_log_can_hold(void **state)
+/* A log entry filled with any one field can be unpacked within apply's memory limit. */
+static void apply_can_unpack_any_log_entry(void **state)
 {
     (void)state;
     struct path path = {0};
@@ -250,9 +250,9 @@ static void apply_has_room_for_whatever_a_log_can_hold(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_that_apply_had_no_room_for_is_refused),
-        cmocka_unit_test(what_is_no_command_is_told_from_a_newer_one),
-        cmocka_unit_test(apply_has_room_for_whatever_a_log_can_hold),
+        cmocka_unit_test(a_request_too_large_for_apply_is_rejected),
+        cmocka_unit_test(invalid_commands_are_distinguished_from_newer_ones),
+        cmocka_unit_test(apply_can_unpack_any_log_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Messages as JSON and back: all those of the API with random content, and the odd ones by hand.
+ * Tests conversion between messages and JSON: round trips of every API message with random content,
+ * and handwritten edge cases.
  */
 #include "tests/unit/cmocka.h"
 
@@ -100,7 +101,7 @@ static void put_random(struct sr_buf *out, const ProtobufCMessageDescriptor *typ
     }
 }
 
-/* The one form in which protobuf-c itself packs the message. */
+/* Returns the message as protobuf-c packs it. */
 static struct sr_buf canonical(const ProtobufCMessageDescriptor *type, const struct sr_buf *packed)
 {
     struct sr_buf out = {0};
@@ -138,7 +139,7 @@ static void check_round_trip(const ProtobufCMessageDescriptor *type)
     sr_buf_close(&after);
 }
 
-static void all_messages_of_the_api_come_back(void **state)
+static void all_api_messages_round_trip(void **state)
 {
     size_t count = 0;
     const struct sr_gateway_method *methods = sr_gateway_methods(&count);
@@ -199,7 +200,7 @@ static void names_and_enums_are_those_of_etcd(void **state)
     assert_json(&event.base, "{\"type\":\"DELETE\"}");
 }
 
-static void a_large_message_comes_in_pieces(void **state)
+static void a_large_message_is_written_in_chunks(void **state)
 {
     (void)state;
     struct sr_buf random = {0};
@@ -241,7 +242,7 @@ static const ProtobufCMessage *read_message(const ProtobufCMessageDescriptor *ty
     return message;
 }
 
-static void whatever_names_and_numbers_clients_write(void **state)
+static void accepts_all_spellings_of_names_and_numbers(void **state)
 {
     struct sr_arena arena;
     (void)state;
@@ -275,7 +276,7 @@ static void whatever_names_and_numbers_clients_write(void **state)
     sr_arena_close(&arena);
 }
 
-static void what_is_wrong_is_named(void **state)
+static void errors_name_the_field_and_cause(void **state)
 {
     (void)state;
     static const struct {
@@ -295,7 +296,8 @@ static void what_is_wrong_is_named(void **state)
         {"{\"lease\":99999999999999999999999}", "lease: not an integer in the field's range"},
         {"{\"lease\":true}", "lease: a number is expected"},
         {"{\"prev_kv\":\"true\"}", "prev_kv: true or false is expected"},
-        {"{\"prev_kv\":true,\"prevKv\":true}", "prev_kv: duplicate field, or conflicts with another field of its oneof"},
+        {"{\"prev_kv\":true,\"prevKv\":true}",
+         "prev_kv: duplicate field, or conflicts with another field of its oneof"},
         {"{\"key\":99999999999999999999}", "key: a string is expected"},
         {"{\"lease\":1e308}", "lease: not an integer in the field's range"},
         {"{\"lease\":1e999}", "invalid JSON: number too large, at byte 14"},
@@ -347,14 +349,14 @@ static void a_nested_field_has_its_path(void **state)
     (void)state;
     assert_txn_error("{\"success\":[{\"request_put\":{\"key\":\"!\"}}]}",
                      "success: request_put: key: not base64");
-    assert_txn_error("{\"compare\":[{\"target\":\"NONE\"}]}",
-                     "compare: target: unknown enum name");
-    assert_txn_error("{\"compare\":[{\"version\":1,\"mod_revision\":1}]}",
-                     "compare: mod_revision: duplicate field, or conflicts with another field of its oneof");
+    assert_txn_error("{\"compare\":[{\"target\":\"NONE\"}]}", "compare: target: unknown enum name");
+    assert_txn_error(
+        "{\"compare\":[{\"version\":1,\"mod_revision\":1}]}",
+        "compare: mod_revision: duplicate field, or conflicts with another field of its oneof");
     assert_txn_error("{\"success\":{}}", "success: an array is expected");
 }
 
-/* @head, @count times @open, as many times @close, and @tail, as a transaction. */
+/* Parses as a transaction: @head, @count copies of @open, @count copies of @close, and @tail. */
 static int read_repeated(const char *head, const char *open, const char *close, size_t count,
                          const char *tail, struct sr_err *err)
 {
@@ -388,7 +390,7 @@ static void depth_and_memory_are_bounded(void **state)
                      SR_OK);
 }
 
-static void a_text_has_no_zero_byte(void **state)
+static void nul_bytes_are_rejected(void **state)
 {
     (void)state;
     struct sr_buf out = {0};
@@ -397,14 +399,14 @@ static void a_text_has_no_zero_byte(void **state)
                                   sr_bytes_of("{\"peerURLs\":[\"\",\"a\\u0000b\"]}"), &out, &err),
                      SR_INVALID);
     assert_string_equal(err.text, "peerURLs: contains a NUL byte");
-    static const uint8_t raw[] = "{\"lease\":1\0}"; /* nor has anything else */
+    static const uint8_t raw[] = "{\"lease\":1\0}"; /* NUL is also rejected outside strings */
     assert_int_equal(sr_from_json(&etcdserverpb__put_request__descriptor,
                                   (struct sr_bytes){raw, sizeof(raw) - 1}, &out, &err),
                      SR_INVALID);
     sr_buf_close(&out);
 }
 
-static void values_that_come_piece_by_piece(void **state)
+static void the_scanner_finds_values_in_partial_input(void **state)
 {
     (void)state;
     static const char text[] = " {\"a\":\"}\\\"]\",\"b\":[{}]} \n[1]x";
@@ -427,16 +429,16 @@ static void values_that_come_piece_by_piece(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_messages_of_the_api_come_back),
+        cmocka_unit_test(all_api_messages_round_trip),
         cmocka_unit_test(defaults_are_left_out),
         cmocka_unit_test(names_and_enums_are_those_of_etcd),
-        cmocka_unit_test(a_large_message_comes_in_pieces),
-        cmocka_unit_test(whatever_names_and_numbers_clients_write),
-        cmocka_unit_test(what_is_wrong_is_named),
+        cmocka_unit_test(a_large_message_is_written_in_chunks),
+        cmocka_unit_test(accepts_all_spellings_of_names_and_numbers),
+        cmocka_unit_test(errors_name_the_field_and_cause),
         cmocka_unit_test(a_nested_field_has_its_path),
         cmocka_unit_test(depth_and_memory_are_bounded),
-        cmocka_unit_test(a_text_has_no_zero_byte),
-        cmocka_unit_test(values_that_come_piece_by_piece),
+        cmocka_unit_test(nul_bytes_are_rejected),
+        cmocka_unit_test(the_scanner_finds_values_in_partial_input),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the validation of member names, addresses, URLs, and MemberInfo messages.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <string.h>

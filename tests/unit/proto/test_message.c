@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the checks on untrusted protobuf messages: nesting depth, malformed fields, and memory
+ * limits.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <pthread.h>
@@ -67,7 +71,7 @@ static void *unpack_nested(void *arg)
     return message == NULL ? (void *)1 : NULL;
 }
 
-/* What is let through must not overflow the stack of any of our threads. */
+/* An accepted message must not overflow the stack of any thread. */
 static void deepest_nesting_fits_a_small_stack(void **state)
 {
     (void)state;
@@ -84,7 +88,7 @@ static void deepest_nesting_fits_a_small_stack(void **state)
     sr_buf_close(&packed);
 }
 
-static void one_level_too_many_is_refused_unseen(void **state)
+static void excess_nesting_is_rejected_before_unpacking(void **state)
 {
     (void)state;
     struct sr_buf packed = nested_txn(SR_MESSAGE_DEPTH_MAX + 1);
@@ -93,7 +97,7 @@ static void one_level_too_many_is_refused_unseen(void **state)
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     assert_null(sr_message_unpack(txn_type, &arena, packed.data, packed.size, &err));
     assert_int_equal(err.status, SR_INVALID);
-    assert_int_equal(arena.used_bytes, 0); /* protobuf-c has not seen it */
+    assert_int_equal(arena.used_bytes, 0); /* rejected before protobuf-c parsed it */
     sr_arena_close(&arena);
     sr_buf_close(&packed);
 }
@@ -146,7 +150,7 @@ static struct sr_buf sample_command(void)
     return pack(&command);
 }
 
-static void what_is_packed_unpacks_the_same(void **state)
+static void messages_round_trip(void **state)
 {
     (void)state;
     struct sr_buf packed = sample_command();
@@ -166,23 +170,23 @@ static void what_is_packed_unpacks_the_same(void **state)
     sr_buf_close(&packed);
 }
 
-/* Cut or damaged anywhere, it is refused or read, with every byte touched inside its bounds (the
- * sanitizers see to that: each copy has its own allocation). */
-static void cut_and_damaged_messages_are_survived(void **state)
+/* A truncated or corrupt message is either rejected or parsed, with no out-of-bounds access. Each
+ * copy has its own allocation so that the sanitizers can check this. */
+static void truncated_and_corrupt_messages_are_handled_safely(void **state)
 {
     (void)state;
     struct sr_buf packed = sample_command();
     struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    size_t refused = 0;
+    size_t rejected = 0;
     for (size_t size = 0; size < packed.size; size++) {
         uint8_t *copy = sr_memdup(packed.data, size);
-        refused +=
+        rejected +=
             sr_message_unpack(&strongroom__command__descriptor, &arena, copy, size, NULL) == NULL;
         sr_free(copy);
         sr_arena_reset(&arena);
     }
-    assert_true(refused > packed.size / 2);
+    assert_true(rejected > packed.size / 2);
     for (size_t at = 0; at < packed.size; at++) {
         for (unsigned bit = 0; bit < 8; bit++) {
             uint8_t *copy = sr_memdup(packed.data, packed.size);
@@ -197,7 +201,7 @@ static void cut_and_damaged_messages_are_survived(void **state)
     sr_buf_close(&packed);
 }
 
-static void malformed_fields_are_refused(void **state)
+static void malformed_fields_are_rejected(void **state)
 {
     (void)state;
     static const struct {
@@ -224,7 +228,7 @@ static void malformed_fields_are_refused(void **state)
         {"\xf9\x07\1\2\3\4\5\6\7", 9, SR_INVALID},
         {"\xfd\x07\1\2\3\4", 6, SR_OK}, /* fixed 32 */
         {"\xfd\x07\1\2\3", 5, SR_INVALID},
-        {"\xfa\x07\x02\xff\xff", 5, SR_OK},  /* bytes, not looked into */
+        {"\xfa\x07\x02\xff\xff", 5, SR_OK},  /* bytes, whose content is not checked */
         {"\xfb\x07\xfc\x07", 4, SR_INVALID}, /* a group */
         {"\xfc\x07", 2, SR_INVALID},
         {"\xfe\x07\x00", 3, SR_INVALID}, /* wire types 6 and 7 */
@@ -241,8 +245,8 @@ static void malformed_fields_are_refused(void **state)
     }
 }
 
-/* A password would count only up to there. */
-static void a_text_has_no_zero_byte(void **state)
+/* A password would be silently truncated at the NUL. */
+static void strings_with_nul_bytes_are_rejected(void **state)
 {
     struct sr_err err = {0};
     static const uint8_t user[] = {0x0a, 4, 'r', 'o', 'o', 't', 0x12, 3, 'a', 0, 'b'};
@@ -251,13 +255,14 @@ static void a_text_has_no_zero_byte(void **state)
     assert_int_equal(sr_message_check(type, user, 6, &err), SR_OK);
     assert_int_equal(sr_message_check(type, user, sizeof(user), &err), SR_INVALID);
     assert_string_equal(err.text, "message: password contains a NUL byte");
-    assert_int_equal(check_bytes(range_type, "\x0a\x03k\0k", 5), SR_OK); /* bytes may */
+    assert_int_equal(check_bytes(range_type, "\x0a\x03k\0k", 5),
+                     SR_OK); /* bytes fields may contain NUL */
 }
 
-static void a_field_inside_may_not_leave_its_message(void **state)
+static void a_nested_field_may_not_overrun_its_message(void **state)
 {
     (void)state;
-    /* success of 2 bytes whose field request_put claims 3, which the outer message would have */
+    /* A `success` of 2 bytes whose request_put claims 3, which would fit in the outer message. */
     static const uint8_t packed[] = {0x12, 0x02, 0x12, 0x03, 0x0a, 0x01, 'k'};
     assert_int_equal(check_bytes(txn_type, packed, sizeof(packed)), SR_INVALID);
 }
@@ -301,7 +306,7 @@ static void the_arena_bounds_any_message(void **state)
 }
 
 /* txn { success { request_put { key "k", field 99 } field 98 } field 97 }, twice nested. */
-static void unknown_fields_are_not_remembered(void **state)
+static void unknown_fields_are_dropped(void **state)
 {
     (void)state;
     static const uint8_t packed[] = {0x12, 12,   0x12, 7,    0x0a, 1,    'k',  0x9a, 0x06, 1,
@@ -322,7 +327,7 @@ static void unknown_fields_are_not_remembered(void **state)
     sr_arena_close(&arena);
 }
 
-static void the_last_of_a_oneof_counts(void **state)
+static void the_last_field_of_a_oneof_wins(void **state)
 {
     (void)state;
     /* a put, then a range, in one RequestOp */
@@ -342,16 +347,16 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nesting_is_bounded),
         cmocka_unit_test(deepest_nesting_fits_a_small_stack),
-        cmocka_unit_test(one_level_too_many_is_refused_unseen),
-        cmocka_unit_test(what_is_packed_unpacks_the_same),
-        cmocka_unit_test(cut_and_damaged_messages_are_survived),
-        cmocka_unit_test(malformed_fields_are_refused),
-        cmocka_unit_test(a_text_has_no_zero_byte),
-        cmocka_unit_test(a_field_inside_may_not_leave_its_message),
+        cmocka_unit_test(excess_nesting_is_rejected_before_unpacking),
+        cmocka_unit_test(messages_round_trip),
+        cmocka_unit_test(truncated_and_corrupt_messages_are_handled_safely),
+        cmocka_unit_test(malformed_fields_are_rejected),
+        cmocka_unit_test(strings_with_nul_bytes_are_rejected),
+        cmocka_unit_test(a_nested_field_may_not_overrun_its_message),
         cmocka_unit_test(many_tiny_fields_do_not_take_much_memory),
         cmocka_unit_test(the_arena_bounds_any_message),
-        cmocka_unit_test(unknown_fields_are_not_remembered),
-        cmocka_unit_test(the_last_of_a_oneof_counts),
+        cmocka_unit_test(unknown_fields_are_dropped),
+        cmocka_unit_test(the_last_field_of_a_oneof_wins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The shortcut for puts gives what protobuf-c gives, or gives up.
+ * Tests that the fast path for unpacking puts either matches protobuf-c or declines the input.
  */
 #include "tests/unit/cmocka.h"
 
@@ -23,7 +23,7 @@ static struct sr_buf pack(const Strongroom__Command *command)
 static struct sr_buf put_with(unsigned fields)
 {
     static uint8_t bytes[200] = "sixteen bytes, and more";
-    static char name[] = "somebody";
+    static char name[] = "testuser";
     static char none[] = "";
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Strongroom__Caller caller = STRONGROOM__CALLER__INIT;
@@ -57,8 +57,9 @@ static struct sr_buf put_with(unsigned fields)
     return pack(&command);
 }
 
-/* Whether the shortcut takes @packed. Then the long way must agree. */
-static bool is_taken(struct sr_bytes packed)
+/* Returns whether the fast path accepts @packed. If it does, asserts that protobuf-c gives the same
+ * command. */
+static bool is_accepted(struct sr_bytes packed)
 {
     struct sr_put_command put;
     struct sr_arena arena;
@@ -79,36 +80,36 @@ static bool is_taken(struct sr_bytes packed)
     return true;
 }
 
-static void it_takes_every_put_that_we_make(void **state)
+static void accepts_every_put_that_a_node_proposes(void **state)
 {
     (void)state;
     for (unsigned fields = 0; fields < 1u << FIELDS; fields += 7) {
         struct sr_buf packed = put_with(fields);
-        assert_true(is_taken((struct sr_bytes){packed.data, packed.size}));
+        assert_true(is_accepted((struct sr_bytes){packed.data, packed.size}));
         sr_buf_close(&packed);
     }
 }
 
-static void it_agrees_whatever_byte_is_changed_or_cut(void **state)
+static void matches_protobuf_c_on_corrupt_and_truncated_input(void **state)
 {
     struct sr_buf packed = put_with((1u << FIELDS) - 1);
-    size_t refused = 0;
+    size_t declined = 0;
 
     (void)state;
     for (size_t at = 0; at < packed.size; at++) {
         uint8_t *cut = sr_memdup(packed.data, at);
-        refused += !is_taken((struct sr_bytes){cut, at});
+        declined += !is_accepted((struct sr_bytes){cut, at});
         free(cut);
         for (unsigned i = 0; i < 256; i++) {
             packed.data[at]++;
-            refused += !is_taken((struct sr_bytes){packed.data, packed.size});
+            declined += !is_accepted((struct sr_bytes){packed.data, packed.size});
         }
     }
-    assert_true(refused > packed.size);
+    assert_true(declined > packed.size);
     sr_buf_close(&packed);
 }
 
-static void it_leaves_all_else_to_the_long_way(void **state)
+static void declines_all_other_commands(void **state)
 {
 #define BYTES(text)                                                                                \
     {                                                                                              \
@@ -117,24 +118,25 @@ static void it_leaves_all_else_to_the_long_way(void **state)
     static const struct sr_bytes others[] = {
         BYTES(""),
         BYTES("\x3a\x00"),             /* a delete */
-        BYTES("\x32\x00\x3a\x00"),     /* a put that becomes one */
-        BYTES("\x32\x00\x32\x00"),     /* in two parts */
-        BYTES("\x32\x00\xf8\x01\x01"), /* with a field of the future */
-        BYTES("\x32\x02\x38\x01"),     /* likewise, inside */
-        BYTES("\x32\x0b\x28\x80\x80\x80\x80\x80\x80\x80\x80\x80\x02"), /* true by its 65th bit */
+        BYTES("\x32\x00\x3a\x00"),     /* a put overridden by a delete */
+        BYTES("\x32\x00\x32\x00"),     /* a put split over two fields */
+        BYTES("\x32\x00\xf8\x01\x01"), /* an unknown field */
+        BYTES("\x32\x02\x38\x01"),     /* an unknown field inside the put */
+        BYTES("\x32\x0b\x28\x80\x80\x80\x80\x80\x80\x80\x80\x80\x02"), /* a bool with only its 65th
+                                                                          bit set */
         BYTES("\x1a\x01x\x32\x00"),                                    /* a short request id */
-        BYTES("\x22\x02x\x00\x32\x00"),                                /* a zero in a name */
+        BYTES("\x22\x02x\x00\x32\x00"),                                /* a NUL in a name */
         BYTES("\x32\x80\x80\x80\x80\x80\x00"),                         /* a length of six bytes */
         BYTES("\x32\x00\xa8\x01\x80\x80\x80\x80\x10"),                 /* an epoch of 33 bits */
     };
 
     (void)state;
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
-        assert_false(is_taken(others[i]));
+        assert_false(is_accepted(others[i]));
     }
 }
 
-static void a_long_name_is_not_cut(void **state)
+static void a_long_name_is_not_truncated(void **state)
 {
     char name[2 * SR_PUT_COMMAND_NAME_BYTES] = "";
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
@@ -148,7 +150,7 @@ static void a_long_name_is_not_cut(void **state)
         name[size - 1] = 'n';
         struct sr_buf packed = pack(&command);
         struct sr_bytes bytes = {packed.data, packed.size};
-        assert_int_equal(is_taken(bytes), size < SR_PUT_COMMAND_NAME_BYTES);
+        assert_int_equal(is_accepted(bytes), size < SR_PUT_COMMAND_NAME_BYTES);
         assert_int_equal(sr_command_check(bytes, NULL), SR_OK);
         sr_buf_close(&packed);
     }
@@ -157,10 +159,10 @@ static void a_long_name_is_not_cut(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_takes_every_put_that_we_make),
-        cmocka_unit_test(it_agrees_whatever_byte_is_changed_or_cut),
-        cmocka_unit_test(it_leaves_all_else_to_the_long_way),
-        cmocka_unit_test(a_long_name_is_not_cut),
+        cmocka_unit_test(accepts_every_put_that_a_node_proposes),
+        cmocka_unit_test(matches_protobuf_c_on_corrupt_and_truncated_input),
+        cmocka_unit_test(declines_all_other_commands),
+        cmocka_unit_test(a_long_name_is_not_truncated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

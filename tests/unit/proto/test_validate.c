@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests request validation against etcd's rules.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <string.h>
@@ -8,10 +11,10 @@
 #include "proto/limits.h"
 #include "proto/validate.h"
 
-/* Requests as text, for tests that read like what they test; released all at once. */
+/* Holds the requests that the helpers below build. Reset after each test. */
 static struct sr_arena arena;
 
-static void *piece(size_t size)
+static void *zalloc(size_t size)
 {
     void *memory = sr_arena_alloc(&arena, size);
     assert_non_null(memory);
@@ -32,14 +35,14 @@ static ProtobufCBinaryData everything_after(void)
 
 static ProtobufCBinaryData filler(size_t size)
 {
-    uint8_t *data = piece(size);
+    uint8_t *data = zalloc(size);
     memset(data, 'x', size);
     return (ProtobufCBinaryData){size, data};
 }
 
 static Etcdserverpb__RequestOp *op_new(void)
 {
-    Etcdserverpb__RequestOp *op = piece(sizeof(*op));
+    Etcdserverpb__RequestOp *op = zalloc(sizeof(*op));
     etcdserverpb__request_op__init(op);
     return op;
 }
@@ -48,7 +51,7 @@ static Etcdserverpb__RequestOp *put(const char *key)
 {
     Etcdserverpb__RequestOp *op = op_new();
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    op->request_put = piece(sizeof(*op->request_put));
+    op->request_put = zalloc(sizeof(*op->request_put));
     etcdserverpb__put_request__init(op->request_put);
     op->request_put->key = text(key);
     return op;
@@ -58,7 +61,7 @@ static Etcdserverpb__RequestOp *range(const char *key)
 {
     Etcdserverpb__RequestOp *op = op_new();
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    op->request_range = piece(sizeof(*op->request_range));
+    op->request_range = zalloc(sizeof(*op->request_range));
     etcdserverpb__range_request__init(op->request_range);
     op->request_range->key = text(key);
     return op;
@@ -68,7 +71,7 @@ static Etcdserverpb__RequestOp *del(const char *key, ProtobufCBinaryData end)
 {
     Etcdserverpb__RequestOp *op = op_new();
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    op->request_delete_range = piece(sizeof(*op->request_delete_range));
+    op->request_delete_range = zalloc(sizeof(*op->request_delete_range));
     etcdserverpb__delete_range_request__init(op->request_delete_range);
     op->request_delete_range->key = text(key);
     op->request_delete_range->range_end = end;
@@ -87,14 +90,14 @@ static Etcdserverpb__RequestOp *nest(const Etcdserverpb__TxnRequest *txn)
 
 static Etcdserverpb__TxnRequest *txn_new(void)
 {
-    Etcdserverpb__TxnRequest *txn = piece(sizeof(*txn));
+    Etcdserverpb__TxnRequest *txn = zalloc(sizeof(*txn));
     etcdserverpb__txn_request__init(txn);
     return txn;
 }
 
 static void add(Etcdserverpb__RequestOp ***ops, size_t *count, Etcdserverpb__RequestOp *op)
 {
-    Etcdserverpb__RequestOp **more = piece((*count + 1) * sizeof(*more));
+    Etcdserverpb__RequestOp **more = zalloc((*count + 1) * sizeof(*more));
     if (*count > 0) {
         memcpy(more, *ops, *count * sizeof(*more));
     }
@@ -125,10 +128,10 @@ static Etcdserverpb__TxnRequest *both(Etcdserverpb__RequestOp *first,
 static Etcdserverpb__TxnRequest *compare(Etcdserverpb__TxnRequest *txn, const char *key,
                                          size_t times)
 {
-    txn->compare = piece(times * sizeof(*txn->compare));
+    txn->compare = zalloc(times * sizeof(*txn->compare));
     txn->n_compare = times;
     for (size_t i = 0; i < times; i++) {
-        txn->compare[i] = piece(sizeof(**txn->compare));
+        txn->compare[i] = zalloc(sizeof(**txn->compare));
         etcdserverpb__compare__init(txn->compare[i]);
         txn->compare[i]->key = text(key);
     }
@@ -138,7 +141,7 @@ static Etcdserverpb__TxnRequest *compare(Etcdserverpb__TxnRequest *txn, const ch
 static Etcdserverpb__TxnRequest *many(size_t count)
 {
     Etcdserverpb__TxnRequest *txn = txn_new();
-    txn->success = piece(count * sizeof(Etcdserverpb__RequestOp *));
+    txn->success = zalloc(count * sizeof(Etcdserverpb__RequestOp *));
     txn->n_success = count;
     for (size_t i = 0; i < count; i++) {
         txn->success[i] = range("k");
@@ -204,7 +207,7 @@ static void deletes_sizes_and_compactions(void **state)
     assert_int_equal(sr_validate_compaction(&compaction), SR_API_NONE);
 }
 
-static void the_budget_of_operations(void **state)
+static void the_operation_count_is_limited(void **state)
 {
     (void)state;
     assert_int_equal(sr_validate_txn(many(SR_TXN_OPS_MAX)), SR_API_NONE);
@@ -212,12 +215,13 @@ static void the_budget_of_operations(void **state)
     assert_int_equal(sr_validate_txn(compare(txn_new(), "k", SR_TXN_OPS_MAX)), SR_API_NONE);
     assert_int_equal(sr_validate_txn(compare(txn_new(), "k", SR_TXN_OPS_MAX + 1)),
                      SR_API_TOO_MANY_OPS);
-    /* One operation that holds a transaction takes one off its budget; siblings share nothing. */
+    /* A nested transaction gets its parent's operation limit minus the parent's own operations.
+     * Siblings do not share a limit. */
     assert_int_equal(sr_validate_txn(then(txn_new(), nest(many(127)))), SR_API_NONE);
     assert_int_equal(sr_validate_txn(then(txn_new(), nest(many(128)))), SR_API_TOO_MANY_OPS);
     assert_int_equal(sr_validate_txn(both(nest(many(126)), nest(many(126)))), SR_API_NONE);
     assert_int_equal(sr_validate_txn(both(nest(many(126)), nest(many(127)))), SR_API_TOO_MANY_OPS);
-    /* The widest of the three lists counts. */
+    /* The longest of the three lists counts. */
     Etcdserverpb__TxnRequest *wide =
         compare(then(otherwise(txn_new(), range("k")), nest(many(100))), "k", 28);
     assert_int_equal(sr_validate_txn(wide), SR_API_NONE);
@@ -225,7 +229,7 @@ static void the_budget_of_operations(void **state)
     assert_int_equal(sr_validate_txn(wide), SR_API_TOO_MANY_OPS);
 }
 
-static void nesting_ends_with_the_budget(void **state)
+static void the_operation_limit_bounds_nesting(void **state)
 {
     (void)state;
     Etcdserverpb__TxnRequest *txn = txn_new();
@@ -245,17 +249,17 @@ static void operations_are_checked_one_by_one(void **state)
     assert_int_equal(sr_validate_txn(otherwise(txn_new(), op_new())), SR_API_KEY_NOT_FOUND);
     assert_int_equal(sr_validate_txn(then(txn_new(), range(""))), SR_API_KEY_NOT_PROVIDED);
     assert_int_equal(sr_validate_txn(otherwise(txn_new(), put(""))), SR_API_KEY_NOT_PROVIDED);
-    /* Success before failure, in order; what is nested where it stands. */
+    /* The success branch is checked before the failure branch, depth first. */
     assert_int_equal(sr_validate_txn(otherwise(then(txn_new(), op_new()), put(""))),
                      SR_API_KEY_NOT_FOUND);
     Etcdserverpb__TxnRequest *nested = otherwise(txn_new(), op_new());
     assert_int_equal(sr_validate_txn(both(nest(nested), put(""))), SR_API_KEY_NOT_FOUND);
-    /* Before keys that are given twice. */
+    /* These checks come before the check for duplicate keys. */
     assert_int_equal(sr_validate_txn(otherwise(both(put("k"), put("k")), op_new())),
                      SR_API_KEY_NOT_FOUND);
 }
 
-static int twice(Etcdserverpb__RequestOp *first, Etcdserverpb__RequestOp *second)
+static int is_duplicate(Etcdserverpb__RequestOp *first, Etcdserverpb__RequestOp *second)
 {
     Etcdserverpb__TxnRequest *in_success = both(first, second);
     Etcdserverpb__TxnRequest *in_failure = otherwise(otherwise(txn_new(), first), second);
@@ -265,63 +269,63 @@ static int twice(Etcdserverpb__RequestOp *first, Etcdserverpb__RequestOp *second
     return error == SR_API_DUPLICATE_KEY;
 }
 
-/* Both orders. */
-static int twice_anyhow(Etcdserverpb__RequestOp *first, Etcdserverpb__RequestOp *second)
+static int is_duplicate_in_both_orders(Etcdserverpb__RequestOp *first,
+                                       Etcdserverpb__RequestOp *second)
 {
-    int answer = twice(first, second);
-    assert_int_equal(twice(second, first), answer);
-    return answer;
+    int result = is_duplicate(first, second);
+    assert_int_equal(is_duplicate(second, first), result);
+    return result;
 }
 
-static void keys_given_twice_in_one_level(void **state)
+static void duplicate_keys_in_one_level(void **state)
 {
     (void)state;
-    assert_true(twice_anyhow(put("k"), put("k")));
-    assert_false(twice_anyhow(put("k"), put("l")));
-    assert_false(twice_anyhow(put("k"), range("k")));
-    assert_true(twice_anyhow(put("k"), del("k", SINGLE)));
-    assert_false(twice_anyhow(put("k"), del("kk", SINGLE)));
-    assert_false(twice_anyhow(put("kk"), del("k", SINGLE)));
-    assert_true(twice_anyhow(put("k"), del("k", text("l"))));
-    assert_true(twice_anyhow(put("kzz"), del("k", text("l"))));
-    assert_false(twice_anyhow(put("l"), del("k", text("l"))));
-    assert_false(twice_anyhow(put("j"), del("k", text("l"))));
-    assert_false(twice_anyhow(put("k"), del("l", text("a")))); /* empty */
-    assert_true(twice_anyhow(put("k"), del("a", everything_after())));
-    assert_false(twice_anyhow(put("k"), del("l", everything_after())));
-    assert_false(twice_anyhow(del("a", text("m")), del("b", everything_after())));
-    /* A wide span that began earlier counts, whatever begins later. */
+    assert_true(is_duplicate_in_both_orders(put("k"), put("k")));
+    assert_false(is_duplicate_in_both_orders(put("k"), put("l")));
+    assert_false(is_duplicate_in_both_orders(put("k"), range("k")));
+    assert_true(is_duplicate_in_both_orders(put("k"), del("k", SINGLE)));
+    assert_false(is_duplicate_in_both_orders(put("k"), del("kk", SINGLE)));
+    assert_false(is_duplicate_in_both_orders(put("kk"), del("k", SINGLE)));
+    assert_true(is_duplicate_in_both_orders(put("k"), del("k", text("l"))));
+    assert_true(is_duplicate_in_both_orders(put("kzz"), del("k", text("l"))));
+    assert_false(is_duplicate_in_both_orders(put("l"), del("k", text("l"))));
+    assert_false(is_duplicate_in_both_orders(put("j"), del("k", text("l"))));
+    assert_false(is_duplicate_in_both_orders(put("k"), del("l", text("a")))); /* empty */
+    assert_true(is_duplicate_in_both_orders(put("k"), del("a", everything_after())));
+    assert_false(is_duplicate_in_both_orders(put("k"), del("l", everything_after())));
+    assert_false(is_duplicate_in_both_orders(del("a", text("m")), del("b", everything_after())));
+    /* A wide range still counts when a narrower one starts after it. */
     Etcdserverpb__TxnRequest *txn = both(del("a", text("z")), del("b", text("c")));
     assert_int_equal(sr_validate_txn(then(txn, put("m"))), SR_API_DUPLICATE_KEY);
-    /* The other branch is another matter. */
+    /* The two branches are checked separately. */
     assert_int_equal(sr_validate_txn(otherwise(then(txn_new(), put("k")), put("k"))), SR_API_NONE);
 }
 
-static void keys_given_twice_across_levels(void **state)
+static void duplicate_keys_across_levels(void **state)
 {
     (void)state;
     Etcdserverpb__TxnRequest *put_k = then(txn_new(), put("k"));
     Etcdserverpb__TxnRequest *del_k = otherwise(txn_new(), del("a", text("z")));
-    assert_true(twice_anyhow(nest(put_k), put("k")));
-    assert_true(twice_anyhow(nest(put_k), nest(put_k)));
-    assert_true(twice_anyhow(nest(put_k), del("k", SINGLE)));
-    assert_true(twice_anyhow(nest(del_k), put("k")));
-    assert_true(twice_anyhow(nest(put_k), nest(del_k)));
-    assert_true(twice_anyhow(nest(then(txn_new(), nest(put_k))), put("k")));
-    assert_false(twice_anyhow(nest(del_k), nest(del_k)));
-    assert_false(twice_anyhow(nest(put_k), put("l")));
+    assert_true(is_duplicate_in_both_orders(nest(put_k), put("k")));
+    assert_true(is_duplicate_in_both_orders(nest(put_k), nest(put_k)));
+    assert_true(is_duplicate_in_both_orders(nest(put_k), del("k", SINGLE)));
+    assert_true(is_duplicate_in_both_orders(nest(del_k), put("k")));
+    assert_true(is_duplicate_in_both_orders(nest(put_k), nest(del_k)));
+    assert_true(is_duplicate_in_both_orders(nest(then(txn_new(), nest(put_k))), put("k")));
+    assert_false(is_duplicate_in_both_orders(nest(del_k), nest(del_k)));
+    assert_false(is_duplicate_in_both_orders(nest(put_k), put("l")));
     /* The branches of one nested transaction exclude each other. */
     Etcdserverpb__TxnRequest *either = otherwise(then(txn_new(), put("k")), put("k"));
     assert_int_equal(sr_validate_txn(then(txn_new(), nest(either))), SR_API_NONE);
     either = otherwise(then(txn_new(), put("k")), del("k", SINGLE));
     assert_int_equal(sr_validate_txn(then(txn_new(), nest(either))), SR_API_NONE);
-    assert_true(twice_anyhow(nest(either), put("k")));
-    /* Within one of them they do not. */
+    assert_true(is_duplicate_in_both_orders(nest(either), put("k")));
+    /* Duplicates within one branch are rejected. */
     Etcdserverpb__TxnRequest *broken = otherwise(txn_new(), nest(both(put("k"), put("k"))));
     assert_int_equal(sr_validate_txn(then(txn_new(), nest(broken))), SR_API_DUPLICATE_KEY);
 }
 
-static void kinds_of_transactions(void **state)
+static void transactions_are_classified(void **state)
 {
     (void)state;
     assert_true(sr_txn_is_read_only(txn_new()));
@@ -347,12 +351,12 @@ int main(void)
         cmocka_unit_test_teardown(ranges, reset),
         cmocka_unit_test_teardown(put_requests, reset),
         cmocka_unit_test_teardown(deletes_sizes_and_compactions, reset),
-        cmocka_unit_test_teardown(the_budget_of_operations, reset),
-        cmocka_unit_test_teardown(nesting_ends_with_the_budget, reset),
+        cmocka_unit_test_teardown(the_operation_count_is_limited, reset),
+        cmocka_unit_test_teardown(the_operation_limit_bounds_nesting, reset),
         cmocka_unit_test_teardown(operations_are_checked_one_by_one, reset),
-        cmocka_unit_test_teardown(keys_given_twice_in_one_level, reset),
-        cmocka_unit_test_teardown(keys_given_twice_across_levels, reset),
-        cmocka_unit_test_teardown(kinds_of_transactions, reset),
+        cmocka_unit_test_teardown(duplicate_keys_in_one_level, reset),
+        cmocka_unit_test_teardown(duplicate_keys_across_levels, reset),
+        cmocka_unit_test_teardown(transactions_are_classified, reset),
     };
     sr_arena_init(&arena, (size_t)64 * 1024 * 1024);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

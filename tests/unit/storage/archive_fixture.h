@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Archives in memory, keys that wrap under a key of the tests, and states staged from archives.
+ * Test helpers for archives: in-memory sinks and sources, a fixed wrapping key, and restoring
+ * archives into a new store.
  */
 #ifndef SR_TESTS_STORAGE_ARCHIVE_FIXTURE_H
 #define SR_TESTS_STORAGE_ARCHIVE_FIXTURE_H
@@ -58,7 +59,7 @@ static inline int archive_put(void *arg, const void *data, size_t size, struct s
 struct archive_bytes {
     struct sr_bytes bytes;
     size_t at;
-    size_t read_bytes_max; /* at a time; 0: any */
+    size_t read_bytes_max; /* per read; 0: unlimited */
 };
 
 static inline int archive_get(void *arg, void *data, size_t size, size_t *ret_size,
@@ -173,7 +174,7 @@ static inline int archive_stage(struct sr_staged *staged, const struct sr_buf *a
     return sr_staged_put_archive(staged, &source, &archive_keys, NULL, err);
 }
 
-/* Finish, and open the store as the new node will. */
+/* Finishes staging and opens the store as the new node would. */
 static inline struct sr_staged_result archive_finish(struct sr_staged *staged,
                                                      struct fixture *target)
 {
@@ -199,12 +200,12 @@ static inline Strongroom__Command *archive_large(uint64_t *seed, size_t size)
 
     (void)snprintf(key, sizeof(key), "large-%llu", (unsigned long long)below(seed, 20));
     for (size_t i = 0; i < size; i++) {
-        value[i] = (char)(1 + below(seed, 255)); /* nothing for zstd to find */
+        value[i] = (char)(1 + below(seed, 255)); /* incompressible */
     }
     return put_text(key, value);
 }
 
-/* Random commands, some with ids, some large. */
+/* Applies random commands, some with request IDs and some large, and flushes. */
 static inline void archive_fill(struct fixture *fixture, uint64_t seed, int entries)
 {
     struct sr_err err = {0};
@@ -227,7 +228,7 @@ static inline void archive_fill(struct fixture *fixture, uint64_t seed, int entr
     fixture_flush(fixture);
 }
 
-/* What a reader at @revision is answered. */
+/* Returns the packed response to a range over all keys at @revision. */
 static inline struct sr_buf archive_dump(struct fixture *fixture, int64_t revision,
                                          enum sr_api_error *ret_error)
 {
@@ -254,7 +255,7 @@ static inline struct sr_buf archive_dump(struct fixture *fixture, int64_t revisi
     return body;
 }
 
-/* Both answer alike at @revision. */
+/* Asserts that both stores return the same response at @revision. */
 static inline void archive_check_same_at(struct fixture *a, struct fixture *b, int64_t revision)
 {
     enum sr_api_error error_a;
@@ -272,7 +273,7 @@ static inline void archive_check_same_at(struct fixture *a, struct fixture *b, i
     commands_reset();
 }
 
-/* At every revision from @first to @last. */
+/* Asserts the same for every revision from @first to @last. */
 static inline void archive_check_same(struct fixture *a, struct fixture *b, int64_t first,
                                       int64_t last)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commands for the audit log, and its blocks.
+ * Test helpers that build audit commands and read audit blocks.
  */
 #ifndef SR_TESTS_UNIT_STORAGE_AUDIT_COMMANDS_H
 #define SR_TESTS_UNIT_STORAGE_AUDIT_COMMANDS_H
@@ -30,7 +30,7 @@ static inline Strongroom__Command *audit_on(void)
     return command;
 }
 
-/* All blocks after entry @after, packed. The caller closes them. */
+/* Returns all blocks after entry @after, packed. The caller closes the buffer. */
 static inline struct sr_buf audit_blocks(struct sr_store *store, uint64_t after)
 {
     struct sr_buf all = {0};

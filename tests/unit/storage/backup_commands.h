@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes of the off-site record, written as expressions like those of commands.h, and drawn from a
- * seed.
+ * Test helpers that build backup catalog commands, explicitly or at random, in the style of
+ * commands.h.
  */
-#ifndef SR_TESTS_STORAGE_OFFSITE_COMMANDS_H
-#define SR_TESTS_STORAGE_OFFSITE_COMMANDS_H
+#ifndef SR_TESTS_STORAGE_BACKUP_COMMANDS_H
+#define SR_TESTS_STORAGE_BACKUP_COMMANDS_H
 
 #include "tests/unit/storage/cluster_commands.h"
 #include "tests/unit/storage/random_commands.h"
@@ -40,7 +40,7 @@ static inline Strongroom__Command *init_backup(uint8_t fill)
     return command;
 }
 
-/* After a removal: a secret as that of init_backup(@fill). */
+/* Rotates to the secret of init_backup(@fill) after the removal of member @removed. */
 static inline Strongroom__Command *rotate_secret(uint8_t fill, uint64_t removed)
 {
     Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET);
@@ -89,7 +89,7 @@ static inline Strongroom__Command *complete(uint64_t number, int64_t revision)
     strongroom__backup_complete__init(completion);
     completion->number = number;
     completion->archive_id = filled((uint8_t)number, SR_ARCHIVE_ID_BYTES);
-    completion->manifest_sha256 = filled((uint8_t)revision, 32); /* of no two the same */
+    completion->manifest_sha256 = filled((uint8_t)revision, 32); /* made unique by the number */
     memcpy(completion->manifest_sha256.data, &number, sizeof(number));
     completion->until_revision = revision;
     completion->index = (uint64_t)revision + 5;
@@ -118,7 +118,8 @@ static inline Strongroom__Command *fail_claim(uint64_t number, const char *reaso
     return command;
 }
 
-/* Up to two full archives (0: none), and changes before @incrementals_before. */
+/* Prunes up to two full backups (0: none) and the incremental backups before
+ * @incrementals_before. */
 static inline Strongroom__Command *prune(const char *target, uint64_t first, uint64_t second,
                                          uint64_t incrementals_before)
 {
@@ -163,7 +164,7 @@ static inline Strongroom__Command *remove_target(const char *target)
     return command;
 }
 
-/* Over three targets and numbers that are about to be, or were. */
+/* Returns a random command for one of three targets, with claim numbers near those in use. */
 static inline Strongroom__Command *random_backup(uint64_t *seed, int64_t revision)
 {
     static const char *const targets[] = {"a", "b", "c"};
@@ -199,8 +200,8 @@ static inline Strongroom__Command *random_backup(uint64_t *seed, int64_t revisio
     }
 }
 
-/* The record as text, valid until the next call:
- * "epoch 3: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0; entry a 1@9 proven". */
+/* Returns the catalog as text, valid until the next call:
+ *  "epoch 3: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0; entry a 1@9 tested". */
 static inline const char *catalog_text(struct fixture *fixture)
 {
     static char text[4096];
@@ -230,7 +231,7 @@ static inline const char *catalog_text(struct fixture *fixture)
     for (size_t i = 0; i < catalog->n_entry; i++) {
         const Strongroom__BackupEntry *one = catalog->entry[i];
         ADD(" entry %s %u@%u%s%s%s;", one->target, (unsigned)one->sequence, (unsigned)one->revision,
-            one->test_passed ? " proven" : "", one->test_failure[0] != 0 ? " not: " : "",
+            one->test_passed ? " tested" : "", one->test_failure[0] != 0 ? " not: " : "",
             one->test_failure);
     }
 #undef ADD

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes of the cluster record, written as expressions like those of commands.h.
+ * Test helpers that build membership commands in the style of commands.h.
  */
 #ifndef SR_TESTS_STORAGE_CLUSTER_COMMANDS_H
 #define SR_TESTS_STORAGE_CLUSTER_COMMANDS_H
@@ -38,7 +38,7 @@ static inline Strongroom__MemberInfo *member(uint64_t id, const char *zone, bool
     return record;
 }
 
-/* As etcdctl's member add makes it: an address and nothing else. */
+/* Returns a member as `etcdctl member add` creates it, with only an address. */
 static inline Strongroom__MemberInfo *unjoined_member(uint64_t id, bool voter)
 {
     Strongroom__MemberInfo *record = member(id, "x", voter, 0);
@@ -74,7 +74,7 @@ static inline Strongroom__Command *init_members(size_t count, Strongroom__Member
     return command;
 }
 
-/* Voters 1 to @count, one in each of zones a, b, c and again. */
+/* Initializes voters 1 to @count, assigned round-robin to zones a, b, and c. */
 static inline Strongroom__Command *init_voters(size_t count)
 {
     Strongroom__MemberInfo **members = commands_alloc(count * sizeof(*members));
@@ -161,8 +161,8 @@ static inline Strongroom__Command *consistency_check(void)
     return command;
 }
 
-/* The record as text: "epoch 2: 1 n1/a V2, 4 ?/? L0; removed 3; alarms 1:2@7". Valid until the
- * next call. */
+/* Returns the membership as text, valid until the next call: "epoch 2: 1 n1/a V2, 4 ?/? L0; removed
+ * 3; alarms 1:2@7". */
 static inline const char *membership_text(struct fixture *fixture)
 {
     static char text[2048];

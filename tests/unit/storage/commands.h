@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commands written as expressions, applied one by one to the store of a fixture, and their answers
- * unpacked. All requests live in one arena until commands_reset.
+ * Test helpers that build commands as expressions, apply them to a fixture's store, and unpack the
+ * results. All requests live in one arena until commands_reset.
  */
 #ifndef SR_TESTS_STORAGE_COMMANDS_H
 #define SR_TESTS_STORAGE_COMMANDS_H
@@ -33,7 +33,7 @@ static inline ProtobufCBinaryData data_of(const char *text)
     return (ProtobufCBinaryData){size, copy};
 }
 
-/* "\0": from the key on, without end. */
+/* Returns the range end "\0", which means all keys from the start key on. */
 static inline ProtobufCBinaryData no_end(void)
 {
     static uint8_t zero;
@@ -169,7 +169,7 @@ static inline Etcdserverpb__Compare *compare_number(const char *key, int target,
         compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
         break;
     }
-    compare->version = number; /* a union: all of its numbers are in one place */
+    compare->version = number; /* all numeric members of the union share this storage */
     return compare;
 }
 
@@ -271,7 +271,7 @@ static inline Strongroom__Command *revoke_lease(int64_t id)
     return command;
 }
 
-/* As the leader of @term ends a lease. */
+/* Returns the command with which the leader of @term expires a lease. */
 static inline Strongroom__Command *expire(int64_t id, uint64_t number, uint64_t term)
 {
     Strongroom__Command *command = lease_command(STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE);
@@ -283,20 +283,20 @@ static inline Strongroom__Command *expire(int64_t id, uint64_t number, uint64_t 
     return command;
 }
 
-/* @command puts under @lease. */
+/* Attaches the put in @command to @lease. */
 static inline Strongroom__Command *under_lease(Strongroom__Command *command, int64_t lease)
 {
     command->put->lease = lease;
     return command;
 }
 
-/* With the request id that begins with @number. */
+/* Gives @command a request ID derived from @number. */
 static inline Strongroom__Command *with_id(Strongroom__Command *command, uint64_t number)
 {
     command->request_id.data = commands_alloc(16);
     command->request_id.len = 16;
     memcpy(command->request_id.data, &number, sizeof(number));
-    command->request_digest = ~number; /* a replay shows that it was kept */
+    command->request_digest = ~number; /* lets a retry verify that the digest was stored */
     return command;
 }
 
@@ -314,12 +314,12 @@ static inline void batch_add(struct sr_buf *batch, const Strongroom__Command *co
     sr_free(packed);
 }
 
-/* The answers of the last entry, in order. */
+/* The results of the last entry, in order. */
 #define COMMANDS_OUTCOMES_MAX 256
 static struct {
     struct sr_outcome list[COMMANDS_OUTCOMES_MAX];
     size_t count;
-    bool unwanted; /* as on a node where nobody waits */
+    bool unwanted; /* simulates a node where no client waits for results */
 } outcomes;
 
 static inline void outcomes_clear(void)
@@ -339,7 +339,7 @@ static inline bool outcomes_wanted(void *arg, uint64_t origin)
 static inline void outcomes_deliver(void *arg, struct sr_outcome *outcome)
 {
     struct fixture *fixture = arg;
-    /* Visible before anybody is told. */
+    /* A write must be visible before its result is delivered. */
     assert_true(sr_store_revision(fixture->store) >= outcome->revision);
     assert_true(outcomes.count < COMMANDS_OUTCOMES_MAX);
     outcomes.list[outcomes.count++] = *outcome;
@@ -374,7 +374,7 @@ static inline const struct sr_outcome *apply(struct fixture *fixture,
     return &outcomes.list[0];
 }
 
-/* Apply what is to succeed; its revision. */
+/* Applies a command that must succeed, and returns its revision. */
 static inline int64_t applied(struct fixture *fixture, const Strongroom__Command *command)
 {
     const struct sr_outcome *outcome = apply(fixture, command);
@@ -385,7 +385,7 @@ static inline int64_t applied(struct fixture *fixture, const Strongroom__Command
     return outcome->revision;
 }
 
-/* Apply what is to fail without effect. */
+/* Applies a command that must fail with @error and leave the state unchanged. */
 static inline void apply_fails(struct fixture *fixture, const Strongroom__Command *command,
                                enum sr_api_error error)
 {
@@ -407,7 +407,7 @@ static inline void apply_fails(struct fixture *fixture, const Strongroom__Comman
     assert_memory_equal(after, before, sizeof(before));
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static inline void *unpack_response(const struct sr_buf *body,
                                     const ProtobufCMessageDescriptor *type)
@@ -426,7 +426,7 @@ static inline void *unpack_response(const struct sr_buf *body,
     return last;
 }
 
-/* The unpacked answer of the last command; valid until the next call. */
+/* Returns the unpacked response of the last command, valid until the next call. */
 static inline Etcdserverpb__TxnResponse *txn_response(void)
 {
     return unpack_response(&outcomes.list[0].body, &etcdserverpb__txn_response__descriptor);
@@ -458,8 +458,8 @@ static inline const char *pair_text(const Mvccpb__KeyValue *kv)
     return out;
 }
 
-/* What a client would be answered now: slices of @keys_max keys, each with a view of its own.
- * SR_API_NONE, and *@ret_response until the next answer; or the error. */
+/* Reads a range in batches of @keys_max keys, each in its own view. On success, *@ret_response is
+ * valid until the next response is unpacked. */
 static inline enum sr_api_error
 read_batched(struct fixture *fixture, const Etcdserverpb__RangeRequest *request, size_t keys_max,
              Etcdserverpb__RangeResponse **ret_response, int64_t *ret_revision)
@@ -486,7 +486,7 @@ read_batched(struct fixture *fixture, const Etcdserverpb__RangeRequest *request,
     return error;
 }
 
-/* The same of a transaction that only reads. */
+/* Like read_batched, for a read-only transaction. */
 static inline enum sr_api_error
 read_txn_batched(struct fixture *fixture, const Etcdserverpb__TxnRequest *request, size_t work_max,
                  Etcdserverpb__TxnResponse **ret_response, int64_t *ret_revision)
@@ -524,7 +524,7 @@ static inline Etcdserverpb__RangeResponse *read_range(struct fixture *fixture,
     return response;
 }
 
-/* The pair of @key as of now. */
+/* Returns the current key-value pair of @key, as pair_text formats it. */
 static inline const char *pair_of(struct fixture *fixture, const char *key)
 {
     Etcdserverpb__RangeResponse *response = read_range(fixture, range_request(key, ""));

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A store with known content, the bytes of its file, and a check that reads all of it: what is read
- * is the truth, or a failure. Included by one test program each.
+ * Fixture for corruption tests: a store with known content, a copy of its file, and checks that
+ * every read either returns the correct data or fails. Defines static state for the test program
+ * that includes it.
  */
 #ifndef SR_TESTS_UNIT_STORAGE_CORRUPTION_H
 #define SR_TESTS_UNIT_STORAGE_CORRUPTION_H
@@ -18,7 +19,7 @@
 #define REVISIONS  40
 #define VALUES_MAX 1000
 
-/* A value of a table, as bytes to look for in the file. */
+/* A stored value, as bytes to search for in the file. */
 struct target {
     char table[16];
     uint8_t bytes[2048];
@@ -78,13 +79,14 @@ static void load(void)
     sr_buf_close(&value);
 }
 
-/* The record of a deletion has no value, so that no read of these looks at it. */
+/* A tombstone has no value, so the checks below never read its log row. */
 static bool is_deletion(const char *table, const MDB_val *key)
 {
     return strcmp(table, "log") == 0 && sr_get_u64(key->mv_data) % 11 == 0;
 }
 
-/* The order of the tables does not matter here, so LMDB's own comparator will do. */
+/* Collects the values of @table. Their order does not matter, so LMDB's default comparator is
+ * enough. */
 static void collect(const char *table)
 {
     MDB_env *env;
@@ -149,7 +151,8 @@ static bool is_failure(int rc)
     return rc == SR_CORRUPT || rc == SR_KEY || rc == SR_FORMAT || rc == SR_REJECTED;
 }
 
-/* Read one key at one revision: the truth, or a failure (then false). */
+/* Reads one key at one revision and asserts that the result is correct. Returns false if the read
+ * detects corruption. */
 static bool check_get(struct sr_view *view, int64_t number, int64_t revision)
 {
     struct sr_version version;
@@ -216,7 +219,7 @@ static bool check_scan(struct sr_view *view)
     return rc == SR_OK;
 }
 
-/* Read everything from the open store; true when nothing was found to be wrong. */
+/* Reads everything from the open store. Returns false if corruption is detected. */
 static bool check_reads(void)
 {
     struct sr_view *view;
@@ -237,7 +240,7 @@ static bool check_reads(void)
     return intact;
 }
 
-/* Open the store and read everything; true when nothing was found to be wrong. */
+/* Opens the store and reads everything. Returns false if corruption is detected. */
 static bool check_all(void)
 {
     struct sr_err err = {0};

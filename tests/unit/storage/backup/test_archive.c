@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Archives as bytes: what was written is read again, and whatever is done to one on its way is
- * found.
+ * Tests the archive format: round trips, and detection of any modification.
  */
 #include <openssl/evp.h>
 
@@ -10,15 +9,15 @@
 #include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/backup_commands.h"
 
-#define PIECE_BYTES (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_BLOCK_BYTES + SR_AEAD_TAG_BYTES)
+#define BLOCK_BYTES (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_BLOCK_BYTES + SR_AEAD_TAG_BYTES)
 
-/* Where the pieces begin. */
+/* Returns the offset of the first block. */
 static size_t header_size(const struct sr_buf *archive)
 {
     return SR_ARCHIVE_HEADER_BYTES + sr_get_u32(archive->data + SR_ARCHIVE_CONTEXT_BYTES);
 }
 
-static void is_refused(const struct sr_buf *archive)
+static void assert_rejected(const struct sr_buf *archive)
 {
     struct sr_archive_info info;
     struct sr_err err = {0};
@@ -28,7 +27,7 @@ static void is_refused(const struct sr_buf *archive)
     assert_true(strlen(err.text) > 0);
 }
 
-static void is_refused_as(const struct sr_buf *archive, const char *text)
+static void assert_rejected_with(const struct sr_buf *archive, const char *text)
 {
     struct sr_archive_info info;
     struct sr_err err = {0};
@@ -45,9 +44,9 @@ static struct sr_buf copy_of(const struct sr_buf *archive)
     return copy;
 }
 
-/* ---- Whole ones ---- */
+/* ---- Intact archives ---- */
 
-static void a_full_archive_is_the_snapshot(void **state)
+static void a_full_archive_contains_the_snapshot_stream(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_info written;
@@ -103,8 +102,8 @@ static bool has_secret(struct sr_bytes data)
     return memmem(data.data, data.size, secret, sizeof(secret)) != NULL;
 }
 
-/* Whoever opens one archive of a cluster must not be able to sign in its name. */
-static void the_archive_secret_stays_at_home(void **state)
+/* Decrypting an archive must not reveal the cluster's signing key. */
+static void archives_do_not_contain_the_backup_secret(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_info info;
@@ -117,7 +116,7 @@ static void the_archive_secret_stays_at_home(void **state)
     fixture_flush(fixture);
     fixture_ok(sr_snapshot_reader_open(fixture->store, &snapshot, &err), &err);
     fixture_ok(sr_snapshot_reader_next(snapshot, &chunk, &err), &err);
-    assert_true(has_secret(chunk.data)); /* between members */
+    assert_true(has_secret(chunk.data)); /* a Raft snapshot does contain it */
     sr_snapshot_reader_close(snapshot);
     struct sr_buf archives[] = {archive_full(fixture, &info),
                                 archive_incremental(fixture, 1, 0, NULL, 0, 5, &info)};
@@ -134,7 +133,7 @@ static void the_archive_secret_stays_at_home(void **state)
     }
 }
 
-static void a_header_is_seen_without_keys(void **state)
+static void the_header_is_readable_without_keys(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_info info;
@@ -161,8 +160,8 @@ static void a_header_is_seen_without_keys(void **state)
     sr_buf_close(&archive);
 }
 
-/* Two of the same state have nothing in common but what is meant to be read. */
-static void nothing_is_sealed_twice_alike(void **state)
+/* Two archives of the same state have unrelated ciphertexts. */
+static void each_archive_has_a_unique_ciphertext(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_info info;
@@ -191,7 +190,7 @@ static int fail_later(void *arg, const void *data, size_t size, struct sr_err *e
     return SR_OK;
 }
 
-static void a_sink_that_fails_ends_it(void **state)
+static void a_sink_error_aborts_the_write(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_options options = {.keys = &archive_keys};
@@ -200,18 +199,18 @@ static void a_sink_that_fails_ends_it(void **state)
     archive_fill(fixture, 4, 120);
     struct sr_buf archive = archive_full(fixture, &info);
     for (size_t left = 0; left < archive.size; left += 100 + archive.size / 40) {
-        size_t room = left;
-        struct sr_archive_sink sink = {.put = fail_later, .arg = &room};
+        size_t capacity = left;
+        struct sr_archive_sink sink = {.put = fail_later, .arg = &capacity};
         assert_int_equal(sr_archive_write_full(fixture->store, &options, &sink, &info, &err),
                          SR_NETWORK);
         assert_string_equal(err.text, "write an archive: the target is gone");
     }
-    sr_buf_close(&archive); /* and nothing holds the store: */
+    sr_buf_close(&archive); /* the failures left nothing pinned: */
     archive = archive_full(fixture, &info);
     sr_buf_close(&archive);
 }
 
-static void digests_are_of_all_and_of_groups(void **state)
+static void digests_cover_the_archive_and_each_group(void **state)
 {
     static uint8_t data[SR_ARCHIVE_GROUP_BYTES * 2 + 12345];
     struct sr_buf passed = {0};
@@ -248,43 +247,43 @@ static void digests_are_of_all_and_of_groups(void **state)
     sr_buf_close(&passed);
 }
 
-/* ---- Harmed ones ---- */
+/* ---- Corrupt archives ---- */
 
-/* 2,000 of each: some bit flips, or it ends early. */
+/* Tries 2,000 bit flips and truncations. */
 static void sweep(const struct sr_buf *archive, uint64_t seed)
 {
-    struct sr_buf harmed = copy_of(archive);
+    struct sr_buf corrupt = copy_of(archive);
 
     for (unsigned i = 0; i < 1500; i++) { /* first each bit of the header, then anywhere */
         size_t bit = i < 8 * SR_ARCHIVE_HEADER_BYTES ? i : below(&seed, archive->size * 8);
-        harmed.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        is_refused(&harmed);
-        harmed.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        corrupt.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        assert_rejected(&corrupt);
+        corrupt.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
-    for (unsigned i = 0; i < 500; i++) { /* all of the last ends, then anywhere */
-        harmed.size = i < 100 ? archive->size - 1 - i : below(&seed, archive->size);
-        is_refused(&harmed);
+    for (unsigned i = 0; i < 500; i++) { /* each of the last 100 lengths, then random ones */
+        corrupt.size = i < 100 ? archive->size - 1 - i : below(&seed, archive->size);
+        assert_rejected(&corrupt);
     }
-    sr_buf_close(&harmed);
+    sr_buf_close(&corrupt);
 }
 
-static void every_flip_and_every_cut_is_refused(void **state)
+static void every_bit_flip_and_truncation_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_info info;
     struct sr_err err = {0};
     archive_fill(fixture, 5, 45);
     struct sr_buf full = archive_full(fixture, &info);
-    struct sr_buf changes = archive_incremental(fixture, 4, 0, NULL, 0, 5, &info);
+    struct sr_buf incremental = archive_incremental(fixture, 4, 0, NULL, 0, 5, &info);
     sweep(&full, 1);
-    sweep(&changes, 2);
+    sweep(&incremental, 2);
     fixture_ok(archive_verify(archive_of(&full), &info, &err), &err);
-    fixture_ok(archive_verify(archive_of(&changes), &info, &err), &err);
+    fixture_ok(archive_verify(archive_of(&incremental), &info, &err), &err);
     sr_buf_close(&full);
-    sr_buf_close(&changes);
+    sr_buf_close(&incremental);
 }
 
-/* An archive of at least four pieces. */
+/* Returns an archive of at least four blocks. */
 static struct sr_buf make_long(struct fixture *fixture, uint64_t seed)
 {
     struct sr_archive_info info;
@@ -295,31 +294,31 @@ static struct sr_buf make_long(struct fixture *fixture, uint64_t seed)
     }
     fixture_flush(fixture);
     struct sr_buf archive = archive_full(fixture, &info);
-    assert_true(archive.size > header_size(&archive) + 3 * PIECE_BYTES);
+    assert_true(archive.size > header_size(&archive) + 3 * BLOCK_BYTES);
     return archive;
 }
 
-static void harm_around_the_ends_of_pieces_is_refused(void **state)
+static void corruption_at_block_boundaries_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf archive = make_long(fixture, 6);
     size_t start = header_size(&archive);
 
-    for (size_t piece = 0; piece < 4; piece++) {
-        size_t at = start + piece * PIECE_BYTES;
+    for (size_t block = 0; block < 4; block++) {
+        size_t at = start + block * BLOCK_BYTES;
         for (size_t byte = at - 3; byte < at + 6; byte++) {
             archive.data[byte] ^= 0x80;
-            is_refused(&archive);
+            assert_rejected(&archive);
             archive.data[byte] ^= 0x80;
         }
     }
     struct sr_buf cut = copy_of(&archive);
-    for (size_t piece = 0; piece < 4; piece++) {
-        cut.size = start + piece * PIECE_BYTES;
-        is_refused(&cut);
+    for (size_t block = 0; block < 4; block++) {
+        cut.size = start + block * BLOCK_BYTES;
+        assert_rejected(&cut);
     }
-    cut.size = start + 2 * PIECE_BYTES;
-    is_refused_as(&cut, "read an archive: block 2: it is truncated");
+    cut.size = start + 2 * BLOCK_BYTES;
+    assert_rejected_with(&cut, "read an archive: block 2: it is truncated");
     sr_buf_close(&cut);
     sr_buf_close(&archive);
 }
@@ -333,47 +332,48 @@ static void swap(uint8_t *a, uint8_t *b, size_t size)
     }
 }
 
-static void pieces_have_their_places(void **state)
+static void reordered_blocks_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf archive = make_long(fixture, 7);
     struct sr_buf other = make_long(fixture, 8);
     size_t start = header_size(&archive);
-    uint8_t *pieces = archive.data + start;
+    uint8_t *blocks = archive.data + start;
     struct sr_archive_info info;
     struct sr_err err = {0};
 
-    swap(pieces, pieces + PIECE_BYTES, PIECE_BYTES); /* reordered */
-    is_refused_as(&archive, "read an archive: block 0: authentication failed");
-    swap(pieces, pieces + PIECE_BYTES, PIECE_BYTES);
-    swap(pieces + PIECE_BYTES, other.data + start + PIECE_BYTES, PIECE_BYTES); /* of another one */
-    is_refused_as(&archive, "read an archive: block 1: authentication failed");
-    is_refused_as(&other, "read an archive: block 1: authentication failed");
-    swap(pieces + PIECE_BYTES, other.data + start + PIECE_BYTES, PIECE_BYTES);
-    swap(archive.data, other.data, start); /* all pieces of another one */
-    is_refused_as(&archive, "read an archive: block 0: authentication failed");
+    swap(blocks, blocks + BLOCK_BYTES, BLOCK_BYTES); /* reordered */
+    assert_rejected_with(&archive, "read an archive: block 0: authentication failed");
+    swap(blocks, blocks + BLOCK_BYTES, BLOCK_BYTES);
+    swap(blocks + BLOCK_BYTES, other.data + start + BLOCK_BYTES,
+         BLOCK_BYTES); /* from another archive */
+    assert_rejected_with(&archive, "read an archive: block 1: authentication failed");
+    assert_rejected_with(&other, "read an archive: block 1: authentication failed");
+    swap(blocks + BLOCK_BYTES, other.data + start + BLOCK_BYTES, BLOCK_BYTES);
+    swap(archive.data, other.data, start); /* all blocks from another archive */
+    assert_rejected_with(&archive, "read an archive: block 0: authentication failed");
     swap(archive.data, other.data, start);
-    pieces[PIECE_BYTES] |= 0x80; /* the last one, says who wants to cut it there */
-    archive.size = start + 2 * PIECE_BYTES;
-    is_refused_as(&archive, "read an archive: block 1: authentication failed");
-    pieces[PIECE_BYTES] &= 0x7f;
+    blocks[BLOCK_BYTES] |= 0x80; /* flag it as the last block, to hide a truncation */
+    archive.size = start + 2 * BLOCK_BYTES;
+    assert_rejected_with(&archive, "read an archive: block 1: authentication failed");
+    blocks[BLOCK_BYTES] &= 0x7f;
 
-    struct sr_buf without = {0}; /* one is missing */
-    sr_buf_append(&without, other.data, start + PIECE_BYTES);
-    sr_buf_append(&without, other.data + start + 2 * PIECE_BYTES,
-                  other.size - start - 2 * PIECE_BYTES);
-    is_refused_as(&without, "read an archive: block 1: authentication failed");
-    sr_buf_clear(&without); /* one is there twice */
-    sr_buf_append(&without, other.data, start + PIECE_BYTES);
+    struct sr_buf without = {0}; /* a block is missing */
+    sr_buf_append(&without, other.data, start + BLOCK_BYTES);
+    sr_buf_append(&without, other.data + start + 2 * BLOCK_BYTES,
+                  other.size - start - 2 * BLOCK_BYTES);
+    assert_rejected_with(&without, "read an archive: block 1: authentication failed");
+    sr_buf_clear(&without); /* a block is repeated */
+    sr_buf_append(&without, other.data, start + BLOCK_BYTES);
     sr_buf_append(&without, other.data + start, other.size - start);
-    is_refused_as(&without, "read an archive: block 1: authentication failed");
+    assert_rejected_with(&without, "read an archive: block 1: authentication failed");
     sr_buf_close(&without);
     fixture_ok(archive_verify(archive_of(&other), &info, &err), &err);
     sr_buf_close(&archive);
     sr_buf_close(&other);
 }
 
-static void what_is_joined_is_refused(void **state)
+static void trailing_data_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_info info;
@@ -382,19 +382,19 @@ static void what_is_joined_is_refused(void **state)
     struct sr_buf b = archive_full(fixture, &info);
     struct sr_buf joined = copy_of(&a);
     sr_buf_append(&joined, b.data, b.size);
-    is_refused_as(&joined, "read an archive: trailing data after its end");
+    assert_rejected_with(&joined, "read an archive: trailing data after its end");
     joined.size = a.size;
     sr_buf_append(&joined, b.data + header_size(&b), b.size - header_size(&b));
-    is_refused_as(&joined, "read an archive: trailing data after its end");
+    assert_rejected_with(&joined, "read an archive: trailing data after its end");
     joined.size = a.size;
     sr_buf_append_u8(&joined, 0);
-    is_refused_as(&joined, "read an archive: trailing data after its end");
+    assert_rejected_with(&joined, "read an archive: trailing data after its end");
     sr_buf_close(&joined);
     sr_buf_close(&a);
     sr_buf_close(&b);
 }
 
-static void a_foreign_key_does_not_open_it(void **state)
+static void a_wrong_key_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_archive_info info;
@@ -408,35 +408,37 @@ static void a_foreign_key_does_not_open_it(void **state)
     sr_buf_close(&archive);
 }
 
-/* ---- Whoever has the keys can still make mistakes ---- */
+/* ---- Authentic archives with invalid content ---- */
 
-/* An archive whose one piece is @frame, sealed as it should. */
-static struct sr_buf seal_frame(const struct sr_archive_header *header, struct sr_bytes frame)
+/* Returns a correctly encrypted archive whose only block is @frame. */
+static struct sr_buf encrypt_frame(const struct sr_archive_header *header, struct sr_bytes frame)
 {
     static const uint8_t salt[SR_SALT_BYTES];
-    static const uint8_t dek[SR_KEY_BYTES] = {9};
-    struct sr_archive_cipher seal = {0};
+    static const uint8_t archive_key[SR_KEY_BYTES] = {9};
+    struct sr_archive_cipher cipher = {0};
     struct sr_buf archive = {0};
     struct sr_buf wrapped = {0};
     struct sr_err err = {0};
     sr_archive_header_pack(header, salt, &archive);
-    fixture_ok(archive_wrap(archive_wrapping_key, dek, archive_of(&archive), &wrapped, &err), &err);
+    fixture_ok(
+        archive_wrap(archive_wrapping_key, archive_key, archive_of(&archive), &wrapped, &err),
+        &err);
     sr_buf_append_u32(&archive, (uint32_t)wrapped.size);
     sr_buf_append(&archive, wrapped.data, wrapped.size);
     sr_buf_close(&wrapped);
-    fixture_ok(sr_archive_cipher_init(&seal, dek, archive_of(&archive), &err), &err);
-    uint8_t *piece =
+    fixture_ok(sr_archive_cipher_init(&cipher, archive_key, archive_of(&archive), &err), &err);
+    uint8_t *block =
         sr_buf_extend(&archive, SR_ARCHIVE_PREFIX_BYTES + frame.size + SR_AEAD_TAG_BYTES);
-    memcpy(piece + SR_ARCHIVE_PREFIX_BYTES, frame.data, frame.size);
-    fixture_ok(sr_archive_block_encrypt(&seal, piece, frame.size, true, &err), &err);
-    sr_archive_cipher_close(&seal);
+    memcpy(block + SR_ARCHIVE_PREFIX_BYTES, frame.data, frame.size);
+    fixture_ok(sr_archive_block_encrypt(&cipher, block, frame.size, true, &err), &err);
+    sr_archive_cipher_close(&cipher);
     return archive;
 }
 
-/* Archive the chunks in @chunks (size u32, bytes) with what ends them. */
-static struct sr_buf seal_chunks(const struct sr_archive_header *header, struct sr_bytes chunks)
+/* Returns an archive of @chunks, which holds the chunks (size u32, bytes) and the terminator. */
+static struct sr_buf encrypt_chunks(const struct sr_archive_header *header, struct sr_bytes chunks)
 {
-    /* A frame of zstd that is not compressed: magic, descriptor (window of 2 MiB), raw block. */
+    /* An uncompressed zstd frame: magic, descriptor (2 MiB window), raw block. */
     const uint8_t start[] = {0x28,
                              0xb5,
                              0x2f,
@@ -450,29 +452,30 @@ static struct sr_buf seal_chunks(const struct sr_archive_header *header, struct 
     assert_true(chunks.size < 128 * 1024);
     sr_buf_append(&frame, start, sizeof(start));
     sr_buf_append(&frame, chunks.data, chunks.size);
-    struct sr_buf archive = seal_frame(header, archive_of(&frame));
+    struct sr_buf archive = encrypt_frame(header, archive_of(&frame));
     sr_buf_close(&frame);
     return archive;
 }
 
-/* Decoders that the library has for what was there before the standard are out of reach. */
-static void another_frame_than_one_of_zstd_is_refused(void **state)
+/* Input must not reach libzstd's decoders for legacy formats. */
+static void non_standard_zstd_frames_are_rejected(void **state)
 {
     static const struct sr_archive_header header = {
         .kind = SR_ARCHIVE_FULL, .cluster_id = FIXTURE_CLUSTER, .revision = 2, .index = 1};
     static const uint8_t frames[][16] = {{0x27, 0xb5, 0x2f, 0xfd},    /* of zstd 0.7 */
                                          {0x25, 0xb5, 0x2f, 0xfd},    /* of zstd 0.5 */
-                                         {0x50, 0x2a, 0x4d, 0x18, 8}, /* to be skipped */
+                                         {0x50, 0x2a, 0x4d, 0x18, 8}, /* a skippable frame */
                                          {0}};
     (void)state;
     for (size_t i = 0; i < sizeof(frames) / sizeof(frames[0]); i++) {
         struct sr_buf archive =
-            seal_frame(&header, (struct sr_bytes){frames[i], sizeof(frames[i])});
-        is_refused_as(&archive, "read an archive: block 0: it does not start with a zstd frame");
+            encrypt_frame(&header, (struct sr_bytes){frames[i], sizeof(frames[i])});
+        assert_rejected_with(&archive,
+                             "read an archive: block 0: it does not start with a zstd frame");
         sr_buf_close(&archive);
     }
-    struct sr_buf archive = seal_frame(&header, (struct sr_bytes){frames[0], 3});
-    is_refused_as(&archive, "read an archive: block 0: it does not start with a zstd frame");
+    struct sr_buf archive = encrypt_frame(&header, (struct sr_bytes){frames[0], 3});
+    assert_rejected_with(&archive, "read an archive: block 0: it does not start with a zstd frame");
     sr_buf_close(&archive);
 }
 
@@ -500,8 +503,8 @@ static void list_read(struct list *list, const struct sr_buf *archive)
     sr_archive_reader_close(reader);
 }
 
-/* Those chunks that @order names, up to -1. */
-static struct sr_buf list_seal(const struct list *list, const int *order)
+/* Returns an archive of the chunks whose indexes are in @order, which ends with -1. */
+static struct sr_buf list_encrypt(const struct list *list, const int *order)
 {
     struct sr_buf plain = {0};
     uint8_t content[SR_SNAPSHOT_HASH_BYTES] = {0};
@@ -514,15 +517,15 @@ static struct sr_buf list_seal(const struct list *list, const int *order)
     }
     sr_buf_append_u32(&plain, 0);
     sr_buf_append(&plain, content, sizeof(content));
-    struct sr_buf archive = seal_chunks(&list->header, archive_of(&plain));
+    struct sr_buf archive = encrypt_chunks(&list->header, archive_of(&plain));
     sr_buf_close(&plain);
     return archive;
 }
 
-static void list_is_refused(const struct list *list, const int *order)
+static void assert_list_rejected(const struct list *list, const int *order)
 {
-    struct sr_buf archive = list_seal(list, order);
-    is_refused(&archive);
+    struct sr_buf archive = list_encrypt(list, order);
+    assert_rejected(&archive);
     sr_buf_close(&archive);
 }
 
@@ -533,10 +536,10 @@ static void list_close(struct list *list)
     }
 }
 
-/* header, requests, versions, trailer. */
-static void a_full_stream_has_its_order(void **state)
+/* The valid order is header, requests, versions, trailer. */
+static void chunk_order_of_a_full_archive_is_checked(void **state)
 {
-    static const int whole[] = {0, 1, 2, 3, -1};
+    static const int valid[] = {0, 1, 2, 3, -1};
     static const int bad[][6] = {{1, 2, 3, -1},       {0, 2, 3, -1},
                                  {0, 1, 3, -1},       {0, 1, 2, -1},
                                  {0, 2, 1, 3, -1},    {0, 1, 1, 2, 3, -1},
@@ -554,27 +557,27 @@ static void a_full_stream_has_its_order(void **state)
     list_read(&list, &archive);
     assert_int_equal(list.count, 4);
     sr_buf_close(&archive);
-    archive = list_seal(&list, whole);
+    archive = list_encrypt(&list, valid);
     fixture_ok(archive_verify(archive_of(&archive), &info, &err), &err);
     sr_buf_close(&archive);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        list_is_refused(&list, bad[i]);
+        assert_list_rejected(&list, bad[i]);
     }
-    list.header.revision++; /* the header of the archive says something else than that inside */
-    list_is_refused(&list, whole);
+    list.header.revision++; /* the archive header disagrees with the stream header */
+    assert_list_rejected(&list, valid);
     list.header.revision--;
     list.header.cluster_id++;
-    list_is_refused(&list, whole);
+    assert_list_rejected(&list, valid);
     list.header.cluster_id--;
     list.chunks[2].data[8] += 20; /* the first revision is later than the second */
-    list_is_refused(&list, whole);
+    assert_list_rejected(&list, valid);
     list_close(&list);
 }
 
-/* header, mark, versions, mark, versions, requests, trailer. */
-static void a_stream_of_changes_has_its_order(void **state)
+/* The valid order is header, time marker, versions, time marker, versions, requests, trailer. */
+static void chunk_order_of_an_incremental_archive_is_checked(void **state)
 {
-    static const int whole[] = {0, 1, 2, 3, 4, 5, 6, -1};
+    static const int valid[] = {0, 1, 2, 3, 4, 5, 6, -1};
     static const int bad[][9] = {
         {0, 2, 3, 4, 5, 6, -1},       {0, 1, 3, 4, 5, 6, -1},       {0, 1, 2, 4, 5, 6, -1},
         {0, 1, 2, 3, 5, 6, -1},       {0, 1, 2, 3, 4, 5, -1},       {0, 3, 4, 1, 2, 5, 6, -1},
@@ -582,48 +585,48 @@ static void a_stream_of_changes_has_its_order(void **state)
         {0, 1, 2, 3, 4, 5, 5, 6, -1}, {1, 2, 3, 4, 5, 6, -1},       {0, 1, 2, 6, -1}};
     struct fixture *fixture = *state;
     struct sr_archive_info info;
-    struct sr_time_marker mark = {.revision = 15, .time_ms = 1000};
+    struct sr_time_marker marker = {.revision = 15, .time_ms = 1000};
     struct sr_err err = {0};
     struct list list = {0};
     for (int i = 0; i < 30; i++) {
         (void)apply(fixture, with_id(put_text("k", "v"), (uint64_t)i + 1));
     }
     fixture_flush(fixture);
-    struct sr_buf archive = archive_incremental(fixture, 5, 0, &mark, 1, 2000, &info);
+    struct sr_buf archive = archive_incremental(fixture, 5, 0, &marker, 1, 2000, &info);
     list_read(&list, &archive);
     assert_int_equal(list.count, 7);
     sr_buf_close(&archive);
-    archive = list_seal(&list, whole);
+    archive = list_encrypt(&list, valid);
     fixture_ok(archive_verify(archive_of(&archive), &info, &err), &err);
     assert_int_equal(info.versions, 26);
-    assert_int_equal(info.requests, 27); /* with the one at its beginning */
+    assert_int_equal(info.requests, 27); /* includes the request at the starting revision */
     assert_int_equal(info.newest_time_ms, 2000);
     sr_buf_close(&archive);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        list_is_refused(&list, bad[i]);
+        assert_list_rejected(&list, bad[i]);
     }
     list.header.since++;
-    list_is_refused(&list, whole);
+    assert_list_rejected(&list, valid);
     list_close(&list);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        commands_test(a_full_archive_is_the_snapshot),
-        commands_test(the_archive_secret_stays_at_home),
-        commands_test(a_header_is_seen_without_keys),
-        commands_test(nothing_is_sealed_twice_alike),
-        commands_test(a_sink_that_fails_ends_it),
-        cmocka_unit_test(digests_are_of_all_and_of_groups),
-        commands_test(every_flip_and_every_cut_is_refused),
-        commands_test(harm_around_the_ends_of_pieces_is_refused),
-        commands_test(pieces_have_their_places),
-        commands_test(what_is_joined_is_refused),
-        commands_test(a_foreign_key_does_not_open_it),
-        commands_test(another_frame_than_one_of_zstd_is_refused),
-        commands_test(a_full_stream_has_its_order),
-        commands_test(a_stream_of_changes_has_its_order),
+        commands_test(a_full_archive_contains_the_snapshot_stream),
+        commands_test(archives_do_not_contain_the_backup_secret),
+        commands_test(the_header_is_readable_without_keys),
+        commands_test(each_archive_has_a_unique_ciphertext),
+        commands_test(a_sink_error_aborts_the_write),
+        cmocka_unit_test(digests_cover_the_archive_and_each_group),
+        commands_test(every_bit_flip_and_truncation_is_rejected),
+        commands_test(corruption_at_block_boundaries_is_rejected),
+        commands_test(reordered_blocks_are_rejected),
+        commands_test(trailing_data_is_rejected),
+        commands_test(a_wrong_key_is_rejected),
+        commands_test(non_standard_zstd_frames_are_rejected),
+        commands_test(chunk_order_of_a_full_archive_is_checked),
+        commands_test(chunk_order_of_an_incremental_archive_is_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

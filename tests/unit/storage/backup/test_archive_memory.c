@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * 200 MB go through an archive, its verification and a staged state in less than 64 MB of memory.
- * Under a sanitizer, whose own memory would be measured, it is fewer, and nothing is measured.
+ * Tests that writing, verifying, and restoring a 200 MB archive takes less than 64 MB of memory.
+ * Under a sanitizer, whose own memory would be counted, the archive is smaller and the limit is not
+ * checked.
  */
 #include <fcntl.h>
 #include <malloc.h>
@@ -18,7 +19,7 @@
 #define VALUE_BYTES ((size_t)1000 * 1000)
 #define BOUND_BYTES ((size_t)64 * 1024 * 1024)
 
-/* ---- Memory that is not a file's ---- */
+/* ---- Measuring anonymous memory ---- */
 
 static size_t in_use(void)
 {
@@ -34,48 +35,48 @@ static size_t in_use(void)
     return kib * 1024;
 }
 
-struct through {
+struct meter {
     int fd;
     size_t before;
-    size_t most;
+    size_t peak;
     uint64_t bytes;
 };
 
-static struct through begin(const char *path, int flags)
+static struct meter begin(const char *path, int flags)
 {
-    struct through through = {.fd = open(path, flags | O_CLOEXEC, 0600)};
-    assert_true(through.fd >= 0);
+    struct meter meter = {.fd = open(path, flags | O_CLOEXEC, 0600)};
+    assert_true(meter.fd >= 0);
     (void)malloc_trim(0);
-    through.before = in_use();
-    return through;
+    meter.before = in_use();
+    return meter;
 }
 
-static void look(struct through *through)
+static void sample(struct meter *meter)
 {
     size_t now = in_use();
-    if (now > through->before && now - through->before > through->most) {
-        through->most = now - through->before;
+    if (now > meter->before && now - meter->before > meter->peak) {
+        meter->peak = now - meter->before;
     }
 }
 
-static void end(struct through *through, const char *what)
+static void end(struct meter *meter, const char *what)
 {
-    look(through);
-    assert_int_equal(close(through->fd), 0);
-    assert_true(through->bytes > VALUES * VALUE_BYTES / 10 * 9);
-    print_message("%s: %zu KiB for %llu MB\n", what, through->most / 1024,
-                  (unsigned long long)(through->bytes / 1000000));
+    sample(meter);
+    assert_int_equal(close(meter->fd), 0);
+    assert_true(meter->bytes > VALUES * VALUE_BYTES / 10 * 9);
+    print_message("%s: %zu KiB for %llu MB\n", what, meter->peak / 1024,
+                  (unsigned long long)(meter->bytes / 1000000));
     if (MEASURED) {
-        assert_true(through->most < BOUND_BYTES);
+        assert_true(meter->peak < BOUND_BYTES);
     }
 }
 
 static int put_file(void *arg, const void *data, size_t size, struct sr_err *err)
 {
-    struct through *through = arg;
-    look(through);
-    through->bytes += size;
-    if (write(through->fd, data, size) != (ssize_t)size) {
+    struct meter *meter = arg;
+    sample(meter);
+    meter->bytes += size;
+    if (write(meter->fd, data, size) != (ssize_t)size) {
         return sr_err_set(err, SR_IO, "cannot write");
     }
     return SR_OK;
@@ -83,13 +84,13 @@ static int put_file(void *arg, const void *data, size_t size, struct sr_err *err
 
 static int get_file(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
 {
-    struct through *through = arg;
-    ssize_t got = read(through->fd, data, size);
-    look(through);
+    struct meter *meter = arg;
+    ssize_t got = read(meter->fd, data, size);
+    sample(meter);
     if (got < 0) {
         return sr_err_set(err, SR_IO, "cannot read");
     }
-    through->bytes += (uint64_t)got;
+    meter->bytes += (uint64_t)got;
     *ret_size = (size_t)got;
     return SR_OK;
 }
@@ -117,39 +118,39 @@ static void fill_store(struct fixture *fixture)
     sr_free(value);
 }
 
-/* With a full archive, or with changes since the first revision. */
+/* Writes a full archive, or an incremental archive since the first revision. */
 static void write_archive(struct fixture *fixture, const char *path, bool full)
 {
-    struct through through = begin(path, O_WRONLY | O_CREAT | O_TRUNC);
+    struct meter meter = begin(path, O_WRONLY | O_CREAT | O_TRUNC);
     struct sr_archive_options options = {.keys = &archive_keys};
-    struct sr_archive_sink sink = {.put = put_file, .arg = &through};
+    struct sr_archive_sink sink = {.put = put_file, .arg = &meter};
     struct sr_archive_info info;
     struct sr_err err = {0};
     int rc = full
                  ? sr_archive_write_full(fixture->store, &options, &sink, &info, &err)
                  : sr_archive_write_incremental(fixture->store, 1, 0, &options, &sink, &info, &err);
     fixture_ok(rc, &err);
-    end(&through, full ? "write full" : "write changes");
+    end(&meter, full ? "write full" : "write incremental");
 }
 
 static void verify_archive(const char *path)
 {
-    struct through through = begin(path, O_RDONLY);
-    struct sr_archive_source source = {.get = get_file, .arg = &through};
+    struct meter meter = begin(path, O_RDONLY);
+    struct sr_archive_source source = {.get = get_file, .arg = &meter};
     struct sr_archive_info info;
     struct sr_err err = {0};
     fixture_ok(sr_archive_verify(&source, &archive_keys, &info, &err), &err);
     assert_int_equal(info.versions, VALUES + 1);
-    end(&through, "verify");
+    end(&meter, "verify");
 }
 
 static void stage_archive(struct sr_staged *staged, const char *path, const char *what)
 {
-    struct through through = begin(path, O_RDONLY);
-    struct sr_archive_source source = {.get = get_file, .arg = &through};
+    struct meter meter = begin(path, O_RDONLY);
+    struct sr_archive_source source = {.get = get_file, .arg = &meter};
     struct sr_err err = {0};
     fixture_ok(sr_staged_put_archive(staged, &source, &archive_keys, NULL, &err), &err);
-    end(&through, what);
+    end(&meter, what);
 }
 
 static void archives_of_any_size_take_little_memory(void **state)
@@ -157,14 +158,14 @@ static void archives_of_any_size_take_little_memory(void **state)
     struct fixture *source = *state;
     struct fixture target;
     char full[128];
-    char changes[128];
+    char incremental[128];
     struct sr_archive_info info;
     fixture_put(source, "first", "one");
     fixture_flush(source);
     struct sr_buf first = archive_full(source, &info);
     fill_store(source);
     fixture_path(source, "full.sra", full);
-    fixture_path(source, "changes.sra", changes);
+    fixture_path(source, "changes.sra", incremental);
     write_archive(source, full, true);
     verify_archive(full);
     fixture_init(&target);
@@ -175,20 +176,20 @@ static void archives_of_any_size_take_little_memory(void **state)
     struct sr_staged_result result = archive_finish(staged, &target);
     assert_int_equal(result.versions, VALUES + 1);
     fixture_close(&target);
-    write_archive(source, changes, false);
+    write_archive(source, incremental, false);
     fixture_init(&target);
     options = archive_staged_options(&target);
     options.writer.staged_entries_max = 0;
     staged = archive_staged(&options);
     struct sr_err err = {0};
     fixture_ok(archive_stage(staged, &first, &err), &err);
-    stage_archive(staged, changes, "stage changes");
+    stage_archive(staged, incremental, "stage incremental");
     result = archive_finish(staged, &target);
     assert_int_equal(result.versions, VALUES + 1);
     fixture_close(&target);
     sr_buf_close(&first);
     assert_int_equal(unlink(full), 0);
-    assert_int_equal(unlink(changes), 0);
+    assert_int_equal(unlink(incremental), 0);
 }
 
 int main(void)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Many calls on a few threads: each once, each target for one thread at a time, and the failure
- * that is told does not depend on who was faster.
+ * Tests running many calls on a few threads. Each call runs once, each target is used by one thread
+ * at a time, and the reported failure does not depend on timing.
  */
 #include "tests/unit/cmocka.h"
 
@@ -16,20 +16,21 @@
 #define TARGETS_MAX 8
 #define CALLS_MAX   300
 
-/* What the calls do, and what they have seen. A call asserts nothing: it may be on any thread. */
+/* Configures the calls and records what they observe. Calls run on any thread, so they must not
+ * assert. */
 struct calls {
-    char places[TARGETS_MAX]; /* their addresses stand for targets, which nobody looks into */
+    char slots[TARGETS_MAX]; /* their addresses serve as targets, which are never dereferenced */
     struct sr_target *targets[TARGETS_MAX];
     atomic_bool taken[TARGETS_MAX];
     atomic_uint called[CALLS_MAX];
     bool fails[CALLS_MAX];
-    atomic_uint shared;    /* times that a target was with two */
-    atomic_uint elsewhere; /* calls on another thread than the test's */
-    atomic_uint last;      /* that was called */
-    atomic_uint disorder;  /* calls with a lower index than the one before */
+    atomic_uint shared;       /* times that two calls used a target at once */
+    atomic_uint off_thread;   /* calls that ran outside the test's thread */
+    atomic_uint last;         /* index of the latest call */
+    atomic_uint out_of_order; /* calls with a lower index than the one before */
     atomic_bool stopping;
     unsigned stop_at;
-    pthread_barrier_t *meeting;
+    pthread_barrier_t *barrier;
     pthread_t test;
 };
 
@@ -39,21 +40,21 @@ static void prepare(struct calls *calls)
     calls->test = pthread_self();
     calls->stop_at = CALLS_MAX;
     for (size_t i = 0; i < TARGETS_MAX; i++) {
-        calls->targets[i] = (struct sr_target *)(void *)&calls->places[i];
+        calls->targets[i] = (struct sr_target *)(void *)&calls->slots[i];
     }
 }
 
 static int call(void *arg, struct sr_target *target, size_t index, struct sr_err *err)
 {
     struct calls *calls = arg;
-    size_t place = (size_t)((char *)(void *)target - calls->places);
-    atomic_fetch_add(&calls->shared, atomic_exchange(&calls->taken[place], true) ? 1 : 0);
-    atomic_fetch_add(&calls->elsewhere, pthread_equal(calls->test, pthread_self()) ? 0 : 1);
-    atomic_fetch_add(&calls->disorder,
+    size_t slot = (size_t)((char *)(void *)target - calls->slots);
+    atomic_fetch_add(&calls->shared, atomic_exchange(&calls->taken[slot], true) ? 1 : 0);
+    atomic_fetch_add(&calls->off_thread, pthread_equal(calls->test, pthread_self()) ? 0 : 1);
+    atomic_fetch_add(&calls->out_of_order,
                      atomic_exchange(&calls->last, (unsigned)index) > index ? 1 : 0);
     atomic_fetch_add(&calls->called[index], 1);
-    if (calls->meeting != NULL) {
-        pthread_barrier_wait(calls->meeting);
+    if (calls->barrier != NULL) {
+        pthread_barrier_wait(calls->barrier);
     }
     if (index == calls->stop_at) {
         atomic_store(&calls->stopping, true);
@@ -61,7 +62,7 @@ static int call(void *arg, struct sr_target *target, size_t index, struct sr_err
     while (index > calls->stop_at && !atomic_load(&calls->stopping)) {
         sched_yield();
     }
-    atomic_store(&calls->taken[place], false);
+    atomic_store(&calls->taken[slot], false);
     return calls->fails[index] ? sr_err_set(err, SR_CORRUPT, "call %zu", index) : SR_OK;
 }
 
@@ -77,7 +78,7 @@ static int run(struct calls *calls, size_t target_count, size_t count, size_t *r
     return status;
 }
 
-static void test_each_is_called_once(void **state)
+static void test_each_call_runs_once(void **state)
 {
     static const size_t counts[] = {0, 1, 2, 7, 8, 9, CALLS_MAX};
     (void)state;
@@ -106,29 +107,29 @@ static void test_one_target_stays_on_the_thread_and_in_order(void **state)
     calls.fails[50] = true;
     assert_int_equal(run(&calls, 1, CALLS_MAX, &failed, &err), SR_CORRUPT);
     assert_int_equal(failed, 50);
-    assert_int_equal(atomic_load(&calls.elsewhere), 0);
-    assert_int_equal(atomic_load(&calls.disorder), 0);
+    assert_int_equal(atomic_load(&calls.off_thread), 0);
+    assert_int_equal(atomic_load(&calls.out_of_order), 0);
     for (size_t i = 0; i < CALLS_MAX; i++) {
         assert_int_equal(atomic_load(&calls.called[i]), i <= 50 ? 1 : 0);
     }
 }
 
-/* Each waits for the others: one after the other, they would never end. */
-static void test_as_many_at_a_time_as_there_are_targets(void **state)
+/* The calls wait at a barrier, so they would deadlock if they ran sequentially. */
+static void test_concurrency_equals_the_number_of_targets(void **state)
 {
-    pthread_barrier_t meeting;
+    pthread_barrier_t barrier;
     struct calls calls;
     struct sr_err err = {0};
     (void)state;
-    assert_int_equal(pthread_barrier_init(&meeting, NULL, TARGETS_MAX), 0);
+    assert_int_equal(pthread_barrier_init(&barrier, NULL, TARGETS_MAX), 0);
     prepare(&calls);
-    calls.meeting = &meeting;
+    calls.barrier = &barrier;
     assert_int_equal(run(&calls, TARGETS_MAX, 3 * TARGETS_MAX, NULL, &err), SR_OK);
-    assert_true(atomic_load(&calls.elsewhere) > 0);
-    pthread_barrier_destroy(&meeting);
+    assert_true(atomic_load(&calls.off_thread) > 0);
+    pthread_barrier_destroy(&barrier);
 }
 
-static void test_the_lowest_failure_is_told(void **state)
+static void test_the_failure_with_the_lowest_index_is_reported(void **state)
 {
     uint64_t seed = 11;
     (void)state;
@@ -155,30 +156,30 @@ static void test_the_lowest_failure_is_told(void **state)
     }
 }
 
-static void test_it_stops_when_told_to(void **state)
+static void test_cancellation(void **state)
 {
     (void)state;
     for (size_t targets = 1; targets <= TARGETS_MAX; targets++) {
         struct calls calls;
         struct sr_err err = {0};
         size_t failed = 0;
-        size_t begun = 0;
+        size_t started = 0;
         prepare(&calls);
         calls.stop_at = 10;
         assert_int_equal(run(&calls, targets, CALLS_MAX, &failed, &err), SR_CLOSED);
         assert_string_equal(err.text, "canceled");
         assert_int_equal(failed, CALLS_MAX);
-        while (begun < CALLS_MAX && atomic_load(&calls.called[begun]) == 1) {
-            begun++;
+        while (started < CALLS_MAX && atomic_load(&calls.called[started]) == 1) {
+            started++;
         }
-        assert_in_range(begun, 11, 10 + targets); /* those that had begun, and no more */
-        for (size_t i = begun; i < CALLS_MAX; i++) {
+        assert_in_range(started, 11, 10 + targets); /* only calls that had already started */
+        for (size_t i = started; i < CALLS_MAX; i++) {
             assert_int_equal(atomic_load(&calls.called[i]), 0);
         }
     }
 }
 
-static void test_stopped_before_it_began(void **state)
+static void test_cancellation_before_the_start(void **state)
 {
     struct calls calls;
     struct sr_err err = {0};
@@ -192,7 +193,7 @@ static void test_stopped_before_it_began(void **state)
     }
 }
 
-static void test_a_failure_counts_for_more_than_the_stop(void **state)
+static void test_a_failure_takes_precedence_over_cancellation(void **state)
 {
     struct calls calls;
     struct sr_err err = {0};
@@ -209,13 +210,13 @@ static void test_a_failure_counts_for_more_than_the_stop(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_is_called_once),
+        cmocka_unit_test(test_each_call_runs_once),
         cmocka_unit_test(test_one_target_stays_on_the_thread_and_in_order),
-        cmocka_unit_test(test_as_many_at_a_time_as_there_are_targets),
-        cmocka_unit_test(test_the_lowest_failure_is_told),
-        cmocka_unit_test(test_it_stops_when_told_to),
-        cmocka_unit_test(test_stopped_before_it_began),
-        cmocka_unit_test(test_a_failure_counts_for_more_than_the_stop),
+        cmocka_unit_test(test_concurrency_equals_the_number_of_targets),
+        cmocka_unit_test(test_the_failure_with_the_lowest_index_is_reported),
+        cmocka_unit_test(test_cancellation),
+        cmocka_unit_test(test_cancellation_before_the_start),
+        cmocka_unit_test(test_a_failure_takes_precedence_over_cancellation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

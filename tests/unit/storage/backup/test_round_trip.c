@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An archive as it is shipped, all parts together: made of a store with the cluster's own secret
- * and a recovery key, told by a manifest, and opened by whoever may.
+ * Tests archives, keys, and manifests together: a backup of a store is encrypted for the backup
+ * secret and a recovery key, described by a manifest, and decrypted with either key.
  */
 #include "tests/unit/storage/backup_commands.h"
 
@@ -9,12 +9,12 @@
 #include "storage/backup/archive_digest.h"
 #include "storage/backup/manifest.h"
 
-struct shipped {
+struct backup {
     struct sr_backup_secret *secret;
     struct sr_recovery_private *recovery;
     struct sr_buf archive;
     struct sr_buf manifest;
-    size_t read; /* of the archive */
+    size_t read; /* read offset in the archive */
 };
 
 static int put_bytes(void *arg, const void *data, size_t size, struct sr_err *err)
@@ -26,42 +26,41 @@ static int put_bytes(void *arg, const void *data, size_t size, struct sr_err *er
 
 static int get_bytes(void *arg, void *data, size_t size, size_t *ret_size, struct sr_err *err)
 {
-    struct shipped *shipped = arg;
-    size_t left = shipped->archive.size - shipped->read;
+    struct backup *backup = arg;
+    size_t left = backup->archive.size - backup->read;
     (void)err;
     *ret_size = left < size ? left : size;
-    memcpy(data, shipped->archive.data + shipped->read, *ret_size);
-    shipped->read += *ret_size;
+    memcpy(data, backup->archive.data + backup->read, *ret_size);
+    backup->read += *ret_size;
     return SR_OK;
 }
 
-static void ship_full(struct fixture *fixture, struct shipped *shipped)
+static void make_full_backup(struct fixture *fixture, struct backup *backup)
 {
     static char target[] = "vault";
-    struct sr_archive_sink memory = {.put = put_bytes, .arg = &shipped->archive};
+    struct sr_archive_sink memory = {.put = put_bytes, .arg = &backup->archive};
     struct sr_archive_digest *digest = sr_archive_digest_new(&memory);
     struct sr_archive_digests digests;
     struct sr_archive_info info;
-    struct sr_manifest_builder draft;
+    struct sr_manifest_builder builder;
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     struct sr_err err = {0};
-    fixture_ok(sr_store_backup_secret(fixture->store, &shipped->secret, &err), &err);
-    fixture_ok(sr_recovery_generate(&shipped->recovery, &err), &err);
-    struct sr_archive_keyring ring = {.secret = shipped->secret,
-                                      .recovery = &shipped->recovery->public_half,
-                                      .recovery_count = 1};
+    fixture_ok(sr_store_backup_secret(fixture->store, &backup->secret, &err), &err);
+    fixture_ok(sr_recovery_generate(&backup->recovery, &err), &err);
+    struct sr_archive_keyring ring = {
+        .secret = backup->secret, .recovery = &backup->recovery->public_half, .recovery_count = 1};
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);
     struct sr_archive_options options = {.keys = &keys};
     fixture_ok(sr_archive_write_full(fixture->store, &options, sr_archive_digest_sink(digest),
                                      &info, &err),
                &err);
     fixture_ok(sr_archive_digest_end(digest, &digests, &err), &err);
-    sr_manifest_builder_init(&draft, 1, &info, &digests, &ring);
-    draft.manifest.target = target;
-    fixture_ok(sr_manifest_sign(&draft.manifest, shipped->secret->signing_seed, &shipped->manifest,
+    sr_manifest_builder_init(&builder, 1, &info, &digests, &ring);
+    builder.manifest.target = target;
+    fixture_ok(sr_manifest_sign(&builder.manifest, backup->secret->signing_seed, &backup->manifest,
                                 sha256, &err),
                &err);
-    sr_manifest_builder_close(&draft);
+    sr_manifest_builder_close(&builder);
     sr_archive_digest_free(digest);
 }
 
@@ -82,27 +81,27 @@ static int setup(void **state)
     return 0;
 }
 
-static void shipped_close(struct shipped *shipped)
+static void backup_close(struct backup *backup)
 {
-    sr_backup_secret_free(shipped->secret);
-    sr_recovery_private_free(shipped->recovery);
-    sr_buf_close(&shipped->archive);
-    sr_buf_close(&shipped->manifest);
+    sr_backup_secret_free(backup->secret);
+    sr_recovery_private_free(backup->recovery);
+    sr_buf_close(&backup->archive);
+    sr_buf_close(&backup->manifest);
 }
 
-static int verify_with(struct shipped *shipped, const struct sr_archive_keyring *ring,
+static int verify_with(struct backup *backup, const struct sr_archive_keyring *ring,
                        struct sr_archive_info *info, struct sr_err *err)
 {
     struct sr_archive_keys keys = sr_archive_keys_of(ring);
-    struct sr_archive_source source = {.get = get_bytes, .arg = shipped};
-    shipped->read = 0;
+    struct sr_archive_source source = {.get = get_bytes, .arg = backup};
+    backup->read = 0;
     return sr_archive_verify(&source, &keys, info, err);
 }
 
-static void the_parts_fit_together(void **state)
+static void a_backup_round_trips(void **state)
 {
     struct fixture *fixture = *state;
-    struct shipped shipped = {0};
+    struct backup backup = {0};
     struct sr_manifest_expect expect = {.cluster_id = FIXTURE_CLUSTER, .target = "vault"};
     struct sr_manifest *manifest = NULL;
     struct sr_archive_info info;
@@ -110,46 +109,46 @@ static void the_parts_fit_together(void **state)
     uint8_t hash[32];
     int64_t revision = 0;
     uint64_t index = 0;
-    ship_full(fixture, &shipped);
-    expect.public_key = shipped.secret->public_key;
-    fixture_ok(sr_manifest_open((struct sr_bytes){shipped.manifest.data, shipped.manifest.size},
+    make_full_backup(fixture, &backup);
+    expect.public_key = backup.secret->public_key;
+    fixture_ok(sr_manifest_open((struct sr_bytes){backup.manifest.data, backup.manifest.size},
                                 &expect, &manifest, &err),
                &err);
-    /* By the cluster, and by people with nothing but their key. */
-    struct sr_archive_keyring rings[] = {{.secret = shipped.secret},
-                                         {.recovery_private = shipped.recovery}};
+    /* The backup secret decrypts it, and so does the recovery key alone. */
+    struct sr_archive_keyring rings[] = {{.secret = backup.secret},
+                                         {.recovery_private = backup.recovery}};
     for (size_t i = 0; i < 2; i++) {
-        fixture_ok(verify_with(&shipped, &rings[i], &info, &err), &err);
+        fixture_ok(verify_with(&backup, &rings[i], &info, &err), &err);
         fixture_ok(sr_manifest_check_info(manifest, &info, &err), &err);
     }
     sr_store_state_hash(fixture->store, hash, &revision, &index);
     assert_int_equal(manifest->body->until_revision, revision);
     assert_int_equal(manifest->body->index, index);
-    assert_int_equal(manifest->body->size, shipped.archive.size);
+    assert_int_equal(manifest->body->size, backup.archive.size);
     assert_int_equal(manifest->body->state_hash.len, 32);
     assert_memory_equal(info.state_hash, hash, 32);
     assert_memory_equal(manifest->body->state_hash.data, info.keyed_state, 32);
-    /* Not by people with another one. */
+    /* Another recovery key does not. */
     struct sr_recovery_private *other = NULL;
     fixture_ok(sr_recovery_generate(&other, &err), &err);
     struct sr_archive_keyring ring = {.recovery_private = other};
-    assert_int_equal(verify_with(&shipped, &ring, &info, &err), SR_KEY);
+    assert_int_equal(verify_with(&backup, &ring, &info, &err), SR_KEY);
     sr_recovery_private_free(other);
     sr_manifest_free(manifest);
-    shipped_close(&shipped);
+    backup_close(&backup);
 }
 
-/* Of the same store at the same point: what is inside is equal, and yet each is its own. */
-static void a_manifest_is_of_one_archive_only(void **state)
+/* Two archives of the same state have equal content, but different manifests. */
+static void a_manifest_matches_only_its_own_archive(void **state)
 {
-    struct shipped one = {0};
-    struct shipped other = {0};
+    struct backup one = {0};
+    struct backup other = {0};
     struct sr_manifest_expect nothing = {0};
     struct sr_manifest *manifest = NULL;
     struct sr_archive_info info;
     struct sr_err err = {0};
-    ship_full(*state, &one);
-    ship_full(*state, &other);
+    make_full_backup(*state, &one);
+    make_full_backup(*state, &other);
     fixture_ok(sr_manifest_open((struct sr_bytes){one.manifest.data, one.manifest.size}, &nothing,
                                 &manifest, &err),
                &err);
@@ -163,15 +162,15 @@ static void a_manifest_is_of_one_archive_only(void **state)
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "swapped: "));
     sr_manifest_free(manifest);
-    shipped_close(&one);
-    shipped_close(&other);
+    backup_close(&one);
+    backup_close(&other);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_parts_fit_together, setup, commands_teardown),
-        cmocka_unit_test_setup_teardown(a_manifest_is_of_one_archive_only, setup,
+        cmocka_unit_test_setup_teardown(a_backup_round_trips, setup, commands_teardown),
+        cmocka_unit_test_setup_teardown(a_manifest_matches_only_its_own_archive, setup,
                                         commands_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

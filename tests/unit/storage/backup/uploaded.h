@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the world of tests/unit/node/backup has shipped to its directory, to be looked at, harmed
- * and restored.
+ * Test helpers that make backups with the simulated cluster of tests/unit/node/backup/world.h, and
+ * read, modify, and plan restores from the uploaded objects.
  */
 #ifndef SR_TESTS_UNIT_STORAGE_BACKUP_UPLOADED_H
 #define SR_TESTS_UNIT_STORAGE_BACKUP_UPLOADED_H
@@ -31,7 +31,8 @@ static inline void write_keys(struct world *world, unsigned count)
     fixture_flush(&world->fixture);
 }
 
-/* Changes are shipped each ten seconds. */
+/* Writes @count keys and runs long enough for an incremental backup, which is due every ten
+ * seconds. */
 static inline void run_incremental_backup(struct world *world, unsigned count)
 {
     write_keys(world, count);
@@ -46,7 +47,8 @@ static inline void run_full_backup(struct world *world)
     world_run(world, 2 * SECOND, SECOND);
 }
 
-/* Two snapshots with changes before, between and behind them. */
+/* Returns a cluster that has made two full backups, with incremental backups between and after
+ * them. */
 static inline struct world *backup_world(void)
 {
     struct world *world = world_open(365 * DAY);
@@ -55,7 +57,7 @@ static inline struct world *backup_world(void)
     for (unsigned i = 0; i < 4; i++) {
         run_incremental_backup(world, 5);
     }
-    write_keys(world, 5); /* so that this one ends in the middle of changes */
+    write_keys(world, 5); /* so that the full backup's revision is inside an incremental backup */
     run_full_backup(world);
     world_run(world, MINUTE, SECOND);
     for (unsigned i = 0; i < 4; i++) {
@@ -114,7 +116,7 @@ static inline void uploaded_remove(const struct world *world, const char *name)
     assert_int_equal(unlink(path), 0);
 }
 
-/* Of manifests or archives of @kind, the one at @at: from the oldest, or, below 0, the newest. */
+/* Gets the name of object @at of @kind and @type. 0 is the oldest, and -1 is the newest. */
 static inline void uploaded_name(struct world *world, enum sr_archive_kind kind,
                                  enum sr_object_type type, int at,
                                  char out[SR_OBJECT_NAME_BYTES_MAX])
@@ -136,35 +138,35 @@ static inline void uploaded_name(struct world *world, enum sr_archive_kind kind,
 
 /* ---- Plans ---- */
 
-static inline int uploaded_plan(const struct world *world, const struct sr_restore_options *wish,
+static inline int uploaded_plan(const struct world *world, const struct sr_restore_options *options,
                                 struct sr_plan **ret, struct sr_err *err)
 {
     struct sr_target *target = uploaded_target(world);
-    int status = sr_plan_create(target, wish, ret, err);
+    int status = sr_plan_create(target, options, ret, err);
     sr_target_close(target);
     return status;
 }
 
 static inline struct sr_plan *uploaded_plan_ok(const struct world *world,
-                                               const struct sr_restore_options *wish)
+                                               const struct sr_restore_options *options)
 {
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
-    fixture_ok(uploaded_plan(world, wish, &plan, &err), &err);
+    fixture_ok(uploaded_plan(world, options, &plan, &err), &err);
     return plan;
 }
 
-/* It is refused with @status and a text that has @sentence in it. */
+/* Asserts that planning fails with @status and an error that contains @message. */
 static inline void assert_plan_fails(const struct world *world,
-                                     const struct sr_restore_options *wish, int status,
-                                     const char *sentence)
+                                     const struct sr_restore_options *options, int status,
+                                     const char *message)
 {
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
-    int found = uploaded_plan(world, wish, &plan, &err);
-    if (found != status || strstr(err.text, sentence) == NULL) {
+    int found = uploaded_plan(world, options, &plan, &err);
+    if (found != status || strstr(err.text, message) == NULL) {
         fail_msg("%s: %s, not: %s: %s", sr_status_text(found), err.text, sr_status_text(status),
-                 sentence);
+                 message);
     }
     sr_plan_free(plan);
 }
@@ -179,7 +181,7 @@ static inline bool plan_has_warning(const struct sr_plan *plan, const char *text
     return false;
 }
 
-/* ---- A directory to fetch to ---- */
+/* ---- Download directories ---- */
 
 static inline void work_dir_create(char out[64])
 {

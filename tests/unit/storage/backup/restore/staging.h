@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What was shipped, restored into a store of its own.
+ * Test helpers that download backups and restore them into a new store.
  */
 #ifndef SR_TESTS_UNIT_STORAGE_BACKUP_RESTORE_STAGING_H
 #define SR_TESTS_UNIT_STORAGE_BACKUP_RESTORE_STAGING_H
@@ -18,10 +18,10 @@ struct staging {
 };
 
 static inline void staging_open(struct staging *staging, const struct world *world,
-                                const struct sr_restore_options *wish)
+                                const struct sr_restore_options *options)
 {
     struct sr_err err = {0};
-    *staging = (struct staging){.plan = uploaded_plan_ok(world, wish)};
+    *staging = (struct staging){.plan = uploaded_plan_ok(world, options)};
     staging->target = uploaded_target(world);
     work_dir_create(staging->dir);
     staging->fetch = (struct sr_fetch){.target = staging->target, .dir = staging->dir};
@@ -34,7 +34,7 @@ static inline void staging_open(struct staging *staging, const struct world *wor
                                        .fetch = &staging->fetch,
                                        .keys = &staging->keys,
                                        .staged = archive_staged_options(&staging->to)};
-    staging->stage.staged.from_cluster_id = 0; /* the plan knows */
+    staging->stage.staged.from_cluster_id = 0; /* taken from the plan */
 }
 
 static inline void staging_close(struct staging *staging)

@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A restore up to a time, when the clocks of the members that shipped were wrong.
+ * Tests point-in-time restore when the members that made the backups had wrong clocks.
  */
 #include "tests/unit/storage/backup/restore/staging.h"
 
 #define BEHIND(ms) ((uint64_t)0 - (ms))
 
-/* From now on @number ships, by a clock that is ahead by @ahead_ms. */
-static void let_ship(struct world *world, unsigned number, uint64_t ahead_ms)
+/* Makes member @number run the backups from now on, with a clock that is @ahead_ms ahead. */
+static void switch_backup_member(struct world *world, unsigned number, uint64_t ahead_ms)
 {
     for (unsigned i = 0; i < 3; i++) {
         world->members[i].learns = i + 1 != number;
     }
     world->members[number - 1].clock_ahead_ms = ahead_ms;
-    world_run(world, MINUTE, SECOND); /* until the claim is its own */
+    world_run(world, MINUTE, SECOND); /* until it holds the claim */
 }
 
-static void ship_for(struct world *world, uint64_t span_ms)
+static void run_backups_for(struct world *world, uint64_t span_ms)
 {
     for (uint64_t end_ms = world->now_ms + span_ms; world->now_ms < end_ms;) {
         run_incremental_backup(world, 2);
@@ -28,19 +28,19 @@ static struct world *open_world(void)
     struct world *world = world_open(365 * DAY);
     write_keys(world, 5);
     world_run(world, MINUTE, SECOND);
-    let_ship(world, 3, 0);
-    ship_for(world, 10 * MINUTE);
+    switch_backup_member(world, 3, 0);
+    run_backups_for(world, 10 * MINUTE);
     return world;
 }
 
-/* The revision that a restore up to @time_ms reaches. */
-static int64_t reached(struct world *world, uint64_t time_ms, bool told)
+/* Returns the revision that a restore up to @time_ms reaches. */
+static int64_t restored_revision(struct world *world, uint64_t time_ms, bool expect_warning)
 {
-    struct sr_restore_options wish = {.time_ms = time_ms};
+    struct sr_restore_options options = {.time_ms = time_ms};
     struct staging staging;
-    staging_open(&staging, world, &wish);
+    staging_open(&staging, world, &options);
     int64_t revision = staging_run(&staging).staged.revision;
-    assert_int_equal(plan_has_warning(staging.plan, "clocks ran backward"), told);
+    assert_int_equal(plan_has_warning(staging.plan, "clocks ran backward"), expect_warning);
     staging_close(&staging);
     return revision;
 }
@@ -53,148 +53,150 @@ static int64_t delete_something(struct world *world)
     return sr_store_revision(world->fixture.store);
 }
 
-/* It came a minute after the time that is asked for, and was shipped as if it had come before. */
-static void test_what_was_deleted_later_is_there(void **state)
+/* The delete happens a minute after the requested time, but its backup has an earlier timestamp. */
+static void test_a_later_delete_is_not_restored(void **state)
 {
     (void)state;
     for (int returns = 0; returns < 2; returns++) {
         struct world *world = open_world();
         uint64_t good_ms = world->now_ms;
-        let_ship(world, 2, BEHIND(5 * MINUTE));
+        switch_backup_member(world, 2, BEHIND(5 * MINUTE));
         int64_t deleted = delete_something(world);
-        ship_for(world, 2 * MINUTE);
+        run_backups_for(world, 2 * MINUTE);
         if (returns == 1) {
-            let_ship(world, 3, 0);
+            switch_backup_member(world, 3, 0);
         }
-        ship_for(world, 20 * MINUTE);
-        assert_in_range(reached(world, good_ms, true), 1, deleted - 1);
+        run_backups_for(world, 20 * MINUTE);
+        assert_in_range(restored_revision(world, good_ms, true), 1, deleted - 1);
         world_close(world);
     }
 }
 
-/* A snapshot, too, says a time. */
-static void test_a_snapshot_that_has_the_deletion_is_not_begun_with(void **state)
+/* The timestamp of a full backup can be wrong too. */
+static void test_a_full_backup_with_a_later_delete_is_skipped(void **state)
 {
     struct world *world = open_world();
     (void)state;
     uint64_t good_ms = world->now_ms;
-    let_ship(world, 2, BEHIND(5 * MINUTE));
+    switch_backup_member(world, 2, BEHIND(5 * MINUTE));
     int64_t deleted = delete_something(world);
     atomic_store(&world->members[1].full.requested, true);
     world_run(world, 5 * SECOND, SECOND);
-    let_ship(world, 3, 0);
-    ship_for(world, 20 * MINUTE);
-    assert_in_range(reached(world, good_ms, true), 1, deleted - 1);
+    switch_backup_member(world, 3, 0);
+    run_backups_for(world, 20 * MINUTE);
+    assert_in_range(restored_revision(world, good_ms, true), 1, deleted - 1);
     world_close(world);
 }
 
-/* Nor with one of several: the older ones by that clock are no better. */
-static void test_several_snapshots_that_have_the_deletion(void **state)
+/* With several such full backups, the ones that the wrong clock dates earlier are skipped too. */
+static void test_several_full_backups_with_a_later_delete_are_skipped(void **state)
 {
     struct world *world = open_world();
     (void)state;
     uint64_t good_ms = world->now_ms;
-    let_ship(world, 2, BEHIND(20 * MINUTE));
+    switch_backup_member(world, 2, BEHIND(20 * MINUTE));
     int64_t deleted = delete_something(world);
     for (unsigned i = 0; i < 4; i++) {
         atomic_store(&world->members[1].full.requested, true);
-        ship_for(world, 2 * MINUTE);
+        run_backups_for(world, 2 * MINUTE);
     }
-    let_ship(world, 3, 0);
-    ship_for(world, 20 * MINUTE);
-    assert_in_range(reached(world, good_ms, true), 1, deleted - 1);
+    switch_backup_member(world, 3, 0);
+    run_backups_for(world, 20 * MINUTE);
+    assert_in_range(restored_revision(world, good_ms, true), 1, deleted - 1);
     world_close(world);
 }
 
-/* When all older ones are gone, people are told. */
-static void test_the_only_snapshot_has_the_deletion(void **state)
+/* If all older full backups are gone, the plan has a warning. */
+static void test_warns_if_the_only_full_backup_has_a_later_delete(void **state)
 {
     struct world *world = open_world();
     struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
     (void)state;
     uint64_t good_ms = world->now_ms;
-    let_ship(world, 2, BEHIND(5 * MINUTE));
+    switch_backup_member(world, 2, BEHIND(5 * MINUTE));
     (void)delete_something(world);
     atomic_store(&world->members[1].full.requested, true);
-    ship_for(world, MINUTE);
+    run_backups_for(world, MINUTE);
     for (size_t i = 0; i < objects.count; i++) {
         uploaded_remove(world, objects.names[i]);
     }
     sr_free(objects.names);
-    struct sr_restore_options wish = {.time_ms = good_ms};
-    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+    struct sr_restore_options options = {.time_ms = good_ms};
+    struct sr_plan *plan = uploaded_plan_ok(world, &options);
     assert_int_equal(plan->step_count, 1);
     assert_true(plan_has_warning(plan, "may contain later writes"));
     sr_plan_free(plan);
     world_close(world);
 }
 
-static void test_an_hour_ahead_for_a_minute_costs_no_hour(void **state)
+static void test_a_brief_clock_jump_forward_loses_no_writes(void **state)
 {
     struct world *world = open_world();
     (void)state;
-    let_ship(world, 2, HOUR);
-    ship_for(world, 30 * SECOND);
-    let_ship(world, 3, 0);
-    ship_for(world, 10 * MINUTE);
+    switch_backup_member(world, 2, HOUR);
+    run_backups_for(world, 30 * SECOND);
+    switch_backup_member(world, 3, 0);
+    run_backups_for(world, 10 * MINUTE);
     int64_t revision = sr_store_revision(world->fixture.store);
     uint64_t wanted_ms = world->now_ms;
-    ship_for(world, 10 * MINUTE);
-    assert_in_range(reached(world, wanted_ms, true), revision, revision + 4);
+    run_backups_for(world, 10 * MINUTE);
+    assert_in_range(restored_revision(world, wanted_ms, true), revision, revision + 4);
     world_close(world);
 }
 
-static void test_right_clocks_are_believed(void **state)
+static void test_correct_clocks_are_trusted(void **state)
 {
     struct world *world = open_world();
     (void)state;
-    let_ship(world, 1, 300); /* they are never quite the same */
-    ship_for(world, MINUTE);
-    let_ship(world, 2, 0);
-    ship_for(world, MINUTE);
+    switch_backup_member(world, 1, 300); /* clocks always differ slightly */
+    run_backups_for(world, MINUTE);
+    switch_backup_member(world, 2, 0);
+    run_backups_for(world, MINUTE);
     int64_t revision = sr_store_revision(world->fixture.store);
     uint64_t wanted_ms = world->now_ms;
-    ship_for(world, 2 * MINUTE);
-    assert_in_range(reached(world, wanted_ms, false), revision, revision + 4);
+    run_backups_for(world, 2 * MINUTE);
+    assert_in_range(restored_revision(world, wanted_ms, false), revision, revision + 4);
     world_close(world);
 }
 
-/* What `snapshot status` says; returns whether it is any time. */
-static bool expect_what_is_promised(struct world *world)
+/* Asserts that every time in the restore window, as `backup status` reports it, can be planned.
+ * Returns whether there is a window. */
+static bool check_restore_window(struct world *world)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    Strongroom__BackupCatalog *catalog = world_record(world);
     struct sr_backup_window window;
-    assert_true(sr_backup_window(record, world->target.name, &window));
+    assert_true(sr_backup_window(catalog, world->target.name, &window));
     for (uint64_t ms = window.from_ms; ms > 0 && ms <= window.until_ms;
          ms += ms < window.from_ms + MINUTE ? SECOND : MINUTE) {
         sr_plan_free(uploaded_plan_ok(world, &(struct sr_restore_options){.time_ms = ms}));
     }
-    world_record_free(record);
+    world_record_free(catalog);
     return window.from_ms > 0;
 }
 
-/* What is written between two names of a target is in no changes. The snapshot behind it says an
- * earlier time than what was shipped before: a restore takes it for later than it was. */
-static void test_no_time_is_promised_that_is_not_known(void **state)
+/* Writes made while a target is renamed are in no incremental backup. The next full backup has an
+ * earlier timestamp than the backups before it, so a restore treats it as later than it was. */
+static void test_the_window_excludes_uncertain_times(void **state)
 {
     static char near[] = "near";
     struct world *world = open_world();
     (void)state;
-    assert_true(expect_what_is_promised(world));
+    assert_true(check_restore_window(world));
     write_keys(world, 5);
     world->target.name = near;
-    let_ship(world, 2, BEHIND(5 * MINUTE));
-    let_ship(world, 3, 0);
-    ship_for(world, 2 * MINUTE);
-    assert_false(expect_what_is_promised(world));
+    switch_backup_member(world, 2, BEHIND(5 * MINUTE));
+    switch_backup_member(world, 3, 0);
+    run_backups_for(world, 2 * MINUTE);
+    assert_false(check_restore_window(world));
     atomic_store(&world->members[2].full.requested, true);
-    ship_for(world, 2 * MINUTE);
-    assert_true(expect_what_is_promised(world)); /* since then */
+    run_backups_for(world, 2 * MINUTE);
+    assert_true(check_restore_window(world)); /* the window starts at this backup */
     world_close(world);
 }
 
-/* Changes from before the snapshot are read for their times. One that is gone is not needed. */
-static void test_what_is_missing_before_does_not_matter(void **state)
+/* Incremental backups older than the full backup are read only for their timestamps, so a missing
+ * one is not an error. */
+static void test_missing_earlier_incrementals_are_ignored(void **state)
 {
     struct world *world = open_world();
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -204,23 +206,23 @@ static void test_what_is_missing_before_does_not_matter(void **state)
         uploaded_remove(world, name);
     }
     atomic_store(&world->members[2].full.requested, true);
-    ship_for(world, 2 * MINUTE);
+    run_backups_for(world, 2 * MINUTE);
     int64_t revision = sr_store_revision(world->fixture.store);
     uint64_t wanted_ms = world->now_ms;
-    ship_for(world, MINUTE);
-    assert_in_range(reached(world, wanted_ms, false), revision, revision + 4);
+    run_backups_for(world, MINUTE);
+    assert_in_range(restored_revision(world, wanted_ms, false), revision, revision + 4);
     world_close(world);
 }
 
-/* From now on changes wait. */
-static void hold_changes(struct world *world, bool wait)
+/* Pauses or resumes incremental backups. */
+static void pause_incrementals(struct world *world, bool wait)
 {
     for (unsigned i = 0; i < 3; i++) {
         world->members[i].changes.not_before_ns = wait ? UINT64_MAX : 0;
     }
 }
 
-static void lose_changes(struct world *world)
+static void delete_incrementals(struct world *world)
 {
     struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     for (size_t i = 0; i < objects.count; i++) {
@@ -229,47 +231,48 @@ static void lose_changes(struct world *world)
     sr_free(objects.names);
 }
 
-/* A snapshot says when its newest change was written, by a clock that is behind. What shows that
- * are changes that come after it, and end where it does. A restore does not begin with it, then,
- * and what was before is gone. */
-static void test_changes_that_follow_a_snapshot_contradict_it(void **state)
+/* A full backup records the time of its newest write, here from a slow clock. Only a later
+ * incremental backup that ends at the same revision reveals this. A restore then cannot start from
+ * that full backup, and the earlier incremental backups are gone. */
+static void test_an_incremental_contradicts_the_time_of_a_full_backup(void **state)
 {
     struct world *world = open_world();
     (void)state;
-    hold_changes(world, true);
-    let_ship(world, 2, BEHIND(MINUTE));
+    pause_incrementals(world, true);
+    switch_backup_member(world, 2, BEHIND(MINUTE));
     write_keys(world, 5);
     world_run(world, 3 * MINUTE, SECOND);
-    lose_changes(world);
-    world_run(world, 10 * MINUTE, SECOND); /* it is noticed, and a snapshot made */
-    hold_changes(world, false);
-    let_ship(world, 3, 0);
+    delete_incrementals(world);
+    world_run(world, 10 * MINUTE, SECOND); /* the loss is detected, and a full backup is made */
+    pause_incrementals(world, false);
+    switch_backup_member(world, 3, 0);
     write_keys(world, 5);
     world_run(world, 5 * MINUTE, SECOND);
-    ship_for(world, MINUTE);
-    (void)expect_what_is_promised(world);
+    run_backups_for(world, MINUTE);
+    (void)check_restore_window(world);
     world_close(world);
 }
 
-static void fail_drill(struct world *world, size_t at)
+static void fail_restore_test(struct world *world, size_t at)
 {
     static char reason[] = "it does not fit";
-    Strongroom__BackupCatalog *record = world_record(world);
+    Strongroom__BackupCatalog *catalog = world_record(world);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__BackupRestoreTest proven = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
+    Strongroom__BackupRestoreTest result = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
-    change.restore_test = &proven;
-    proven.target = record->entry[at]->target;
-    proven.sequence = record->entry[at]->sequence;
-    proven.archive_id = record->entry[at]->archive_id;
-    proven.now_ms = world->now_ms;
-    proven.reason = reason;
+    change.restore_test = &result;
+    result.target = catalog->entry[at]->target;
+    result.sequence = catalog->entry[at]->sequence;
+    result.archive_id = catalog->entry[at]->archive_id;
+    result.now_ms = world->now_ms;
+    result.reason = reason;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
-    world_record_free(record);
+    world_record_free(catalog);
 }
 
-/* The catalogue does not rely on the changes that are there: some of them were missing. */
-static void forget_changes(struct world *world)
+/* Reports missing incremental backups, so that the catalog no longer relies on the remaining
+ * ones. */
+static void report_incrementals_missing(struct world *world)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupMissing missing = STRONGROOM__BACKUP_MISSING__INIT;
@@ -281,65 +284,65 @@ static void forget_changes(struct world *world)
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
 }
 
-/* The clock of a snapshot is ahead of that of the changes behind it, which end at a gap. Returns
- * whether any time is promised. */
-static bool promises_when_ahead(uint64_t ahead_ms, bool forgets)
+/* Makes a full backup with a clock that is ahead of the clock of the following incremental backups,
+ * which end at a gap. Returns whether there is a restore window. */
+static bool has_window_when_ahead(uint64_t ahead_ms, bool report_missing)
 {
     struct world *world = world_open(365 * DAY);
-    hold_changes(world, true);
+    pause_incrementals(world, true);
     world->members[0].learns = true;
     world->members[2].learns = true;
     world->members[1].clock_ahead_ms = ahead_ms;
     write_keys(world, 5);
-    world_run(world, SECOND, SECOND); /* a snapshot */
+    world_run(world, SECOND, SECOND); /* makes a full backup */
     write_keys(world, 5);
-    hold_changes(world, false);
-    let_ship(world, 3, 0);
-    hold_changes(world, true);
-    if (forgets) {
-        forget_changes(world);
-        world->members[2].learns = true; /* no snapshot for now */
+    pause_incrementals(world, false);
+    switch_backup_member(world, 3, 0);
+    pause_incrementals(world, true);
+    if (report_missing) {
+        report_incrementals_missing(world);
+        world->members[2].learns = true; /* prevents a full backup for now */
     }
     world_run(world, 2 * MINUTE, SECOND);
     world->members[2].learns = false;
     write_keys(world, 5);
     atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
-    if (forgets) {
-        fail_drill(world, 1);
+    if (report_missing) {
+        fail_restore_test(world, 1);
     }
-    bool any = expect_what_is_promised(world);
+    bool any = check_restore_window(world);
     world_close(world);
     return any;
 }
 
-static void test_one_moment_is_promised_and_kept(void **state)
+static void test_small_clock_skew_leaves_a_window(void **state)
 {
     (void)state;
-    assert_true(promises_when_ahead(1500, false)); /* clocks are never quite the same */
+    assert_true(has_window_when_ahead(1500, false)); /* clocks always differ slightly */
 }
 
-static void test_no_time_is_promised_that_changes_do_not_reach(void **state)
+static void test_the_window_excludes_times_that_incrementals_do_not_reach(void **state)
 {
     (void)state;
-    assert_false(promises_when_ahead(2 * MINUTE, false));
-    (void)promises_when_ahead(2 * MINUTE, true);
+    assert_false(has_window_when_ahead(2 * MINUTE, false));
+    (void)has_window_when_ahead(2 * MINUTE, true);
 }
 
-/* All that can be restored is one snapshot, by a clock that is ahead. The next one, behind a gap,
- * says an earlier time: a restore would begin with that one. */
-static void test_a_later_snapshot_says_an_earlier_time(void **state)
+/* Only one full backup can be restored, and its clock was ahead. The next one follows a gap and has
+ * an earlier timestamp, so a restore would start from that one. */
+static void test_a_later_full_backup_has_an_earlier_time(void **state)
 {
     struct world *world = open_world();
     (void)state;
-    fail_drill(world, 0);
-    hold_changes(world, true);
-    world_restart(world, 2); /* it does not know when things were written */
-    hold_changes(world, true);
-    let_ship(world, 2, 10 * MINUTE);
+    fail_restore_test(world, 0);
+    pause_incrementals(world, true);
+    world_restart(world, 2); /* it loses the times of earlier writes */
+    pause_incrementals(world, true);
+    switch_backup_member(world, 2, 10 * MINUTE);
     atomic_store(&world->members[1].full.requested, true);
     world_run(world, SECOND, SECOND);
-    let_ship(world, 3, 0);
+    switch_backup_member(world, 3, 0);
     write_keys(world, 5);
     atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
@@ -347,20 +350,20 @@ static void test_a_later_snapshot_says_an_earlier_time(void **state)
     write_keys(world, 5);
     atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
-    (void)expect_what_is_promised(world);
+    (void)check_restore_window(world);
     world_close(world);
 }
 
-/* Changes behind a gap say that the snapshot is older than it says itself. */
-static void test_the_time_of_a_snapshot_is_always_reached(void **state)
+/* Incremental backups after a gap date the full backup earlier than its own timestamp. */
+static void test_the_time_of_a_full_backup_is_always_restorable(void **state)
 {
     struct world *world = open_world();
     (void)state;
-    world_restart(world, 2); /* it does not know when things were written */
-    let_ship(world, 2, 10 * MINUTE);
+    world_restart(world, 2); /* it loses the times of earlier writes */
+    switch_backup_member(world, 2, 10 * MINUTE);
     atomic_store(&world->members[1].full.requested, true);
     world_run(world, SECOND, SECOND);
-    let_ship(world, 3, 0);
+    switch_backup_member(world, 3, 0);
     run_incremental_backup(world, 2);
     run_incremental_backup(world, 2);
     struct sr_plan *all = uploaded_plan_ok(world, &(struct sr_restore_options){0});
@@ -375,15 +378,16 @@ static void test_the_time_of_a_snapshot_is_always_reached(void **state)
     world_close(world);
 }
 
-/* The second of three snapshots says the earliest time, and no changes lead to the third. */
-static void test_its_time_is_reached_by_a_later_snapshot_too(void **state)
+/* The second of three full backups has the earliest timestamp, and no incremental backups lead to
+ * the third. */
+static void test_a_restore_by_time_may_use_a_later_full_backup(void **state)
 {
     struct world *world = open_world();
     (void)state;
     for (unsigned i = 0; i < 3; i++) {
         unsigned number = i == 1 ? 3 : 2;
-        hold_changes(world, true);
-        let_ship(world, number, i == 1 ? 0 : 10 * MINUTE);
+        pause_incrementals(world, true);
+        switch_backup_member(world, number, i == 1 ? 0 : 10 * MINUTE);
         write_keys(world, 5);
         atomic_store(&world->members[number - 1].full.requested, true);
         world_run(world, SECOND, SECOND);
@@ -400,20 +404,20 @@ static void test_its_time_is_reached_by_a_later_snapshot_too(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_was_deleted_later_is_there),
-        cmocka_unit_test(test_a_snapshot_that_has_the_deletion_is_not_begun_with),
-        cmocka_unit_test(test_several_snapshots_that_have_the_deletion),
-        cmocka_unit_test(test_the_only_snapshot_has_the_deletion),
-        cmocka_unit_test(test_an_hour_ahead_for_a_minute_costs_no_hour),
-        cmocka_unit_test(test_right_clocks_are_believed),
-        cmocka_unit_test(test_no_time_is_promised_that_is_not_known),
-        cmocka_unit_test(test_changes_that_follow_a_snapshot_contradict_it),
-        cmocka_unit_test(test_what_is_missing_before_does_not_matter),
-        cmocka_unit_test(test_one_moment_is_promised_and_kept),
-        cmocka_unit_test(test_a_later_snapshot_says_an_earlier_time),
-        cmocka_unit_test(test_no_time_is_promised_that_changes_do_not_reach),
-        cmocka_unit_test(test_the_time_of_a_snapshot_is_always_reached),
-        cmocka_unit_test(test_its_time_is_reached_by_a_later_snapshot_too),
+        cmocka_unit_test(test_a_later_delete_is_not_restored),
+        cmocka_unit_test(test_a_full_backup_with_a_later_delete_is_skipped),
+        cmocka_unit_test(test_several_full_backups_with_a_later_delete_are_skipped),
+        cmocka_unit_test(test_warns_if_the_only_full_backup_has_a_later_delete),
+        cmocka_unit_test(test_a_brief_clock_jump_forward_loses_no_writes),
+        cmocka_unit_test(test_correct_clocks_are_trusted),
+        cmocka_unit_test(test_the_window_excludes_uncertain_times),
+        cmocka_unit_test(test_an_incremental_contradicts_the_time_of_a_full_backup),
+        cmocka_unit_test(test_missing_earlier_incrementals_are_ignored),
+        cmocka_unit_test(test_small_clock_skew_leaves_a_window),
+        cmocka_unit_test(test_a_later_full_backup_has_an_earlier_time),
+        cmocka_unit_test(test_the_window_excludes_times_that_incrementals_do_not_reach),
+        cmocka_unit_test(test_the_time_of_a_full_backup_is_always_restorable),
+        cmocka_unit_test(test_a_restore_by_time_may_use_a_later_full_backup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

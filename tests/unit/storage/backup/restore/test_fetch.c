@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Downloads that were cut anywhere, and what they do when the target has something else.
+ * Tests resuming interrupted downloads, and downloading archives that do not match their manifests.
  */
 #include "tests/unit/storage/backup/uploaded.h"
 
 #define GROUP SR_ARCHIVE_GROUP_BYTES
 
-/* A snapshot of two whole groups and part of a third. */
+/* A full backup of two complete checksum groups and part of a third. */
 struct large {
     struct world *world;
     struct sr_target *target;
@@ -14,7 +14,7 @@ struct large {
     const struct sr_manifest *manifest;
     const char *name;
     uint64_t size;
-    struct sr_buf file; /* as it is on the target */
+    struct sr_buf file; /* the archive as uploaded */
     char dir[64];
     char path[PATH_MAX];
     char part[PATH_MAX + 8];
@@ -62,7 +62,7 @@ static int large_close(void **state)
     return 0;
 }
 
-/* The target is as it was, and nothing is fetched yet. */
+/* Restores the archive on the target and removes downloaded files. */
 static void reset(struct large *large)
 {
     uploaded_write(large->world, large->name, large->file.data, large->file.size);
@@ -103,20 +103,20 @@ static void check_fetched(struct large *large, uint64_t fetched)
     assert_int_equal(large->fetch.kept_bytes + fetched, large->size);
 }
 
-static void check_refused(struct large *large, int status, const char *sentence)
+static void check_rejected(struct large *large, int status, const char *message)
 {
     struct sr_err err = {0};
     int found = sr_fetch_archive(&large->fetch, large->manifest, &err);
-    if (found != status || strstr(err.text, sentence) == NULL) {
+    if (found != status || strstr(err.text, message) == NULL) {
         fail_msg("%s: %s, not: %s: %s", sr_status_text(found), err.text, sr_status_text(status),
-                 sentence);
+                 message);
     }
-    assert_int_equal(access(large->path, F_OK), -1); /* never whole */
+    assert_int_equal(access(large->path, F_OK), -1); /* the final file is never created */
 }
 
-/* ---- Taking up ---- */
+/* ---- Resuming ---- */
 
-static void test_it_goes_on_from_any_byte(void **state)
+static void test_resumes_from_any_offset(void **state)
 {
     struct large *large = *state;
     const size_t sizes[] = {0,
@@ -136,15 +136,15 @@ static void test_it_goes_on_from_any_byte(void **state)
         check_fetched(large, whole ? 0 : large->size - sizes[i] / GROUP * GROUP);
     }
     large->fetch.kept_bytes = 0;
-    check_fetched(large, 0); /* it is there, and looked at once more */
+    check_fetched(large, 0); /* already downloaded; only verified again */
 }
 
-static void test_what_is_there_but_differs_is_fetched_again(void **state)
+static void test_a_corrupt_local_file_is_downloaded_again(void **state)
 {
     struct large *large = *state;
     static const size_t flips[] = {0, GROUP - 1, GROUP, 2 * GROUP + 5};
     for (size_t i = 0; i < sizeof(flips) / sizeof(flips[0]); i++) {
-        for (int whole = 0; whole < 2; whole++) { /* under either of its names */
+        for (int whole = 0; whole < 2; whole++) { /* under the partial or the final name */
             reset(large);
             large->file.data[flips[i]] ^= 0x10;
             write_file(whole ? large->path : large->part, large->file.data, large->file.size);
@@ -161,7 +161,7 @@ static void test_what_is_there_but_differs_is_fetched_again(void **state)
     sr_buf_close(&longer);
 }
 
-static void test_a_link_in_its_place_is_not_followed(void **state)
+static void test_a_symbolic_link_is_not_followed(void **state)
 {
     struct large *large = *state;
     struct sr_err err = {0};
@@ -176,9 +176,9 @@ static void test_a_link_in_its_place_is_not_followed(void **state)
     assert_int_equal(info.st_size, 4);
 }
 
-/* ---- What the target has ---- */
+/* ---- Corruption on the target ---- */
 
-static void test_a_flipped_bit_on_the_target_is_refused(void **state)
+static void test_a_flipped_bit_on_the_target_is_rejected(void **state)
 {
     struct large *large = *state;
     const size_t flips[] = {0, GROUP - 1, GROUP, 2 * GROUP, (size_t)large->size - 1};
@@ -186,9 +186,10 @@ static void test_a_flipped_bit_on_the_target_is_refused(void **state)
         reset(large);
         large->file.data[flips[i]] ^= 1;
         uploaded_write(large->world, large->name, large->file.data, large->file.size);
-        check_refused(large, SR_CORRUPT, "edited: ");
+        check_rejected(large, SR_CORRUPT, "edited: ");
         large->file.data[flips[i]] ^= 1;
-        /* It comes right again: the groups before are kept, the others are not believed. */
+        /* Once the target is repaired, the groups before the corruption are kept and the rest is
+         * downloaded again. */
         large->fetch.fetched_bytes = 0;
         large->fetch.kept_bytes = 0;
         uploaded_write(large->world, large->name, large->file.data, large->file.size);
@@ -196,7 +197,7 @@ static void test_a_flipped_bit_on_the_target_is_refused(void **state)
     }
 }
 
-static void test_another_length_on_the_target_is_refused(void **state)
+static void test_a_wrong_size_on_the_target_is_rejected(void **state)
 {
     struct large *large = *state;
     struct sr_buf longer = {0};
@@ -204,25 +205,25 @@ static void test_another_length_on_the_target_is_refused(void **state)
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         reset(large);
         uploaded_write(large->world, large->name, large->file.data, sizes[i]);
-        check_refused(large, SR_CORRUPT, "truncated: ");
-        reset(large); /* also when more is here than there */
+        check_rejected(large, SR_CORRUPT, "truncated: ");
+        reset(large); /* also if the partial file is longer than the object */
         uploaded_write(large->world, large->name, large->file.data, sizes[i]);
         write_file(large->part, large->file.data, 2 * GROUP);
-        check_refused(large, SR_CORRUPT, "truncated: ");
+        check_rejected(large, SR_CORRUPT, "truncated: ");
     }
     reset(large);
     sr_buf_append(&longer, large->file.data, large->file.size);
     sr_buf_append_u8(&longer, 0);
     uploaded_write(large->world, large->name, longer.data, longer.size);
-    check_refused(large, SR_CORRUPT, "edited: ");
+    check_rejected(large, SR_CORRUPT, "edited: ");
     reset(large);
     uploaded_remove(large->world, large->name);
-    check_refused(large, SR_NOT_FOUND, "is missing, although its manifest exists");
+    check_rejected(large, SR_NOT_FOUND, "is missing, although its manifest exists");
     sr_buf_close(&longer);
 }
 
-/* Once the second group has begun to come, the target is whole again. */
-static void mend(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
+/* Repairs the object on the target once the download has reached the second group. */
+static void repair(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
 {
     struct large *large = arg;
     if (bytes > GROUP && bytes < 2 * GROUP && large->fetch.progress != NULL) {
@@ -236,12 +237,12 @@ static void mend(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
     }
 }
 
-static void test_what_was_harmed_on_the_way_is_fetched_once_more(void **state)
+static void test_corruption_in_transit_is_retried(void **state)
 {
     struct large *large = *state;
     struct sr_err err = {0};
     reset(large);
-    large->fetch.progress = mend;
+    large->fetch.progress = repair;
     large->fetch.arg = large;
     large->file.data[GROUP] ^= 1;
     uploaded_write(large->world, large->name, large->file.data, large->file.size);
@@ -254,7 +255,7 @@ static void test_what_was_harmed_on_the_way_is_fetched_once_more(void **state)
     check_fetched(large, 0);
 }
 
-/* ---- Stopping, and room ---- */
+/* ---- Cancellation and disk space ---- */
 
 static atomic_bool stopping;
 
@@ -266,7 +267,7 @@ static void stop(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
     }
 }
 
-static void test_it_stops_when_told_to_and_goes_on(void **state)
+static void test_resumes_after_cancellation(void **state)
 {
     struct large *large = *state;
     uint64_t at = GROUP + GROUP / 2;
@@ -275,7 +276,7 @@ static void test_it_stops_when_told_to_and_goes_on(void **state)
     large->fetch.stopping = &stopping;
     large->fetch.progress = stop;
     large->fetch.arg = &at;
-    check_refused(large, SR_CLOSED, "canceled");
+    check_rejected(large, SR_CLOSED, "canceled");
     assert_in_range(large->fetch.fetched_bytes, at, 2 * GROUP);
     large->fetch.fetched_bytes = 0;
     large->fetch.kept_bytes = 0;
@@ -284,40 +285,40 @@ static void test_it_stops_when_told_to_and_goes_on(void **state)
     check_fetched(large, large->size - GROUP);
 }
 
-static void test_room(void **state)
+static void test_required_disk_space(void **state)
 {
     struct large *large = *state;
     struct sr_err err = {0};
     uint64_t wanted = 0;
-    uint64_t room = 0;
+    uint64_t available = 0;
     reset(large);
     fixture_ok(sr_fetch_space(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
-                              &room, &err),
+                              &available, &err),
                &err);
     assert_int_equal(wanted, large->plan->bytes);
-    assert_true(room > 0);
+    assert_true(available > 0);
     write_file(large->part, large->file.data, GROUP);
     fixture_ok(sr_fetch_space(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
-                              &room, &err),
+                              &available, &err),
                &err);
     assert_int_equal(wanted, large->plan->bytes - GROUP);
     large->fetch.dir = "/nowhere";
-    assert_int_equal(sr_fetch_space(&large->fetch, large->plan->steps, 1, &wanted, &room, &err),
-                     SR_IO);
+    assert_int_equal(
+        sr_fetch_space(&large->fetch, large->plan->steps, 1, &wanted, &available, &err), SR_IO);
     large->fetch.dir = large->dir;
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_it_goes_on_from_any_byte),
-        cmocka_unit_test(test_what_is_there_but_differs_is_fetched_again),
-        cmocka_unit_test(test_a_link_in_its_place_is_not_followed),
-        cmocka_unit_test(test_a_flipped_bit_on_the_target_is_refused),
-        cmocka_unit_test(test_another_length_on_the_target_is_refused),
-        cmocka_unit_test(test_what_was_harmed_on_the_way_is_fetched_once_more),
-        cmocka_unit_test(test_it_stops_when_told_to_and_goes_on),
-        cmocka_unit_test(test_room),
+        cmocka_unit_test(test_resumes_from_any_offset),
+        cmocka_unit_test(test_a_corrupt_local_file_is_downloaded_again),
+        cmocka_unit_test(test_a_symbolic_link_is_not_followed),
+        cmocka_unit_test(test_a_flipped_bit_on_the_target_is_rejected),
+        cmocka_unit_test(test_a_wrong_size_on_the_target_is_rejected),
+        cmocka_unit_test(test_corruption_in_transit_is_retried),
+        cmocka_unit_test(test_resumes_after_cancellation),
+        cmocka_unit_test(test_required_disk_space),
     };
     return cmocka_run_group_tests(tests, large_open, large_close);
 }

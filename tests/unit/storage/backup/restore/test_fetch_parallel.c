@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Several targets at a time make the same plan as one, say the same of what is wrong, and fetch the
- * same.
+ * Tests that planning and downloading over several connections to a target give the same plan,
+ * errors, and files as over one.
  */
 #include "tests/unit/storage/backup/uploaded.h"
 
 #include "storage/backup/restore/fetch_all.h"
 #include "storage/target/target_impl.h"
 
-#define TARGETS_MAX 8
-#define CHANGES     45 /* more than are fetched ahead by two */
-#define LARGE       18 /* more than are kept in memory, if each is as large as can be */
+#define TARGETS_MAX  8
+#define INCREMENTALS 45 /* more than two connections prefetch */
+#define LARGE        18 /* more maximum-size manifests than are kept in memory */
 
-/* ---- Targets that count, and that fail ---- */
+/* ---- A target wrapper that counts requests and injects failures ---- */
 
 static struct {
-    char name[SR_OBJECT_NAME_BYTES_MAX]; /* of an object that the network does not let through */
+    char name[SR_OBJECT_NAME_BYTES_MAX]; /* downloads of this object fail */
     atomic_uint gets;
 } net;
 
@@ -70,47 +70,47 @@ static struct sr_target *net_open(const struct world *world)
     return &over->target;
 }
 
-/* ---- A long way ---- */
+/* ---- A long chain of backups ---- */
 
-struct far {
+struct remote {
     struct world *world;
     struct sr_target *targets[TARGETS_MAX];
-    struct sr_plan *all; /* of one target */
+    struct sr_plan *all; /* planned over one connection */
 };
 
 static const struct sr_restore_options anything = {0};
 
-static struct sr_targets some(struct far *far, size_t count)
+static struct sr_targets some(struct remote *remote, size_t count)
 {
-    return (struct sr_targets){far->targets, count};
+    return (struct sr_targets){remote->targets, count};
 }
 
-static int far_open(void **state)
+static int remote_open(void **state)
 {
-    struct far *far = sr_zalloc(sizeof(*far));
+    struct remote *remote = sr_zalloc(sizeof(*remote));
     struct sr_err err = {0};
-    far->world = backup_world();
-    for (unsigned i = 0; i < CHANGES; i++) {
-        run_incremental_backup(far->world, 2);
+    remote->world = backup_world();
+    for (unsigned i = 0; i < INCREMENTALS; i++) {
+        run_incremental_backup(remote->world, 2);
     }
     for (size_t i = 0; i < TARGETS_MAX; i++) {
-        far->targets[i] = net_open(far->world);
+        remote->targets[i] = net_open(remote->world);
     }
-    fixture_ok(sr_plan_create_parallel(some(far, 1), &anything, &far->all, &err), &err);
-    assert_true(far->all->step_count > CHANGES);
-    *state = far;
+    fixture_ok(sr_plan_create_parallel(some(remote, 1), &anything, &remote->all, &err), &err);
+    assert_true(remote->all->step_count > INCREMENTALS);
+    *state = remote;
     return 0;
 }
 
-static int far_close(void **state)
+static int remote_close(void **state)
 {
-    struct far *far = *state;
-    sr_plan_free(far->all);
+    struct remote *remote = *state;
+    sr_plan_free(remote->all);
     for (size_t i = 0; i < TARGETS_MAX; i++) {
-        sr_target_close(far->targets[i]);
+        sr_target_close(remote->targets[i]);
     }
-    world_close(far->world);
-    sr_free(far);
+    world_close(remote->world);
+    sr_free(remote);
     return 0;
 }
 
@@ -144,20 +144,22 @@ static void check_same_plan(const struct sr_plan *a, const struct sr_plan *b)
     }
 }
 
-/* Of @wish, one target and several find the same, and say the same. Returns its status. */
-static int check_same(struct far *far, const struct sr_restore_options *wish, const char *sentence)
+/* Asserts that one connection and several give the same plan and the same error for @options.
+ * Returns the status. */
+static int check_same(struct remote *remote, const struct sr_restore_options *options,
+                      const char *message)
 {
     static const size_t counts[] = {2, 3, TARGETS_MAX};
     struct sr_plan *one = NULL;
     struct sr_err why = {0};
-    int status = sr_plan_create_parallel(some(far, 1), wish, &one, &why);
-    if (strstr(why.text, sentence) == NULL) {
-        fail_msg("%s: %s, not: %s", sr_status_text(status), why.text, sentence);
+    int status = sr_plan_create_parallel(some(remote, 1), options, &one, &why);
+    if (strstr(why.text, message) == NULL) {
+        fail_msg("%s: %s, not: %s", sr_status_text(status), why.text, message);
     }
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         struct sr_plan *several = NULL;
         struct sr_err err = {0};
-        assert_int_equal(sr_plan_create_parallel(some(far, counts[i]), wish, &several, &err),
+        assert_int_equal(sr_plan_create_parallel(some(remote, counts[i]), options, &several, &err),
                          status);
         assert_string_equal(err.text, why.text);
         check_same_plan(one, several);
@@ -169,160 +171,163 @@ static int check_same(struct far *far, const struct sr_restore_options *wish, co
 
 static void test_the_same_plan(void **state)
 {
-    struct far *far = *state;
-    const struct sr_plan *all = far->all;
-    assert_int_equal(check_same(far, &anything, ""), SR_OK);
+    struct remote *remote = *state;
+    const struct sr_plan *all = remote->all;
+    assert_int_equal(check_same(remote, &anything, ""), SR_OK);
     for (size_t i = 0; i < all->step_count; i += 9) {
         struct sr_restore_options revision = {.revision = all->steps[i]->body->until_revision};
-        assert_int_equal(check_same(far, &revision, ""), SR_OK);
+        assert_int_equal(check_same(remote, &revision, ""), SR_OK);
         struct sr_restore_options time = {.time_ms = sr_plan_time(all->steps[i])};
-        assert_int_equal(check_same(far, &time, ""), SR_OK);
+        assert_int_equal(check_same(remote, &time, ""), SR_OK);
     }
     struct sr_restore_options first = {.sequence = 1};
-    assert_int_equal(check_same(far, &first, ""), SR_OK);
+    assert_int_equal(check_same(remote, &first, ""), SR_OK);
     struct sr_restore_options beyond = {.revision = all->revision + 1};
-    assert_int_equal(check_same(far, &beyond, "is not available: the backups"), SR_NOT_FOUND);
+    assert_int_equal(check_same(remote, &beyond, "is not available: the backups"), SR_NOT_FOUND);
 }
 
-/* What is behind the end is not fetched: at most what is ahead, and none that a name excludes. */
-static void test_it_ends_where_the_bound_is(void **state)
+/* Manifests after the requested point are not downloaded, except by prefetching, and never if their
+ * names rule them out. */
+static void test_planning_stops_at_the_requested_point(void **state)
 {
-    struct far *far = *state;
-    const struct sr_manifest *third = far->all->steps[3];
+    struct remote *remote = *state;
+    const struct sr_manifest *third = remote->all->steps[3];
     struct sr_restore_options revision = {.revision = third->body->until_revision};
     struct sr_restore_options time = {.time_ms = sr_plan_time(third) - 1};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     atomic_store(&net.gets, 0);
-    fixture_ok(sr_plan_create_parallel(some(far, TARGETS_MAX), &revision, &plan, &err), &err);
-    /* Two snapshots, three changes, and the newest changes, which tell how far all of it goes. */
+    fixture_ok(sr_plan_create_parallel(some(remote, TARGETS_MAX), &revision, &plan, &err), &err);
+    /* Two full backups, three incremental backups, and the newest one, which gives the latest
+     * revision. */
     assert_int_equal(plan->incremental_count, 3);
     assert_int_equal(atomic_load(&net.gets), 2 + 3 + 1);
     sr_plan_free(plan);
     atomic_store(&net.gets, 0);
-    fixture_ok(sr_plan_create_parallel(some(far, 2), &time, &plan, &err), &err);
-    /* Some more are asked whether their clocks say the same. */
+    fixture_ok(sr_plan_create_parallel(some(remote, 2), &time, &plan, &err), &err);
+    /* Further manifests are read to check that their timestamps are consistent. */
     assert_int_equal(plan->step_count, 1 + 3);
     assert_in_range(atomic_load(&net.gets), 2 + 3 + 1, 2 + 3 + 64 + 32 + 1);
     sr_plan_free(plan);
 }
 
-static void flip(struct far *far, const char *name)
+static void flip(struct remote *remote, const char *name)
 {
-    struct sr_buf file = uploaded_read(far->world, name);
+    struct sr_buf file = uploaded_read(remote->world, name);
     file.data[file.size / 2] ^= 1;
-    uploaded_write(far->world, name, file.data, file.size);
+    uploaded_write(remote->world, name, file.data, file.size);
     sr_buf_close(&file);
 }
 
-/* Of the manifest of changes, from the oldest of all. */
-static void name_at(struct far *far, int at, char out[SR_OBJECT_NAME_BYTES_MAX])
+/* Gets the name of incremental manifest @at, counted from the oldest. */
+static void name_at(struct remote *remote, int at, char out[SR_OBJECT_NAME_BYTES_MAX])
 {
-    uploaded_name(far->world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, at, out);
+    uploaded_name(remote->world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, at, out);
 }
 
-static void test_the_same_is_said_of_what_is_wrong(void **state)
+static void test_the_same_errors(void **state)
 {
-    struct far *far = *state;
+    struct remote *remote = *state;
     struct sr_restore_options salvage = {.salvage = true};
     char early[SR_OBJECT_NAME_BYTES_MAX];
     char late[SR_OBJECT_NAME_BYTES_MAX];
-    name_at(far, 20, early);
-    name_at(far, 22, late);
-    for (int i = 0; i < 2; i++) { /* the first of two is told, whichever is fetched sooner */
-        flip(far, late);
-        assert_int_equal(check_same(far, &anything, late), SR_CORRUPT);
-        flip(far, early);
-        assert_int_equal(check_same(far, &anything, early), SR_CORRUPT);
-        assert_int_equal(check_same(far, &salvage, ""), SR_OK);
-        flip(far, late);
-        flip(far, early);
-        name_at(far, -20, late);
+    name_at(remote, 20, early);
+    name_at(remote, 22, late);
+    for (int i = 0; i < 2; i++) { /* the older of two is reported, regardless of download order */
+        flip(remote, late);
+        assert_int_equal(check_same(remote, &anything, late), SR_CORRUPT);
+        flip(remote, early);
+        assert_int_equal(check_same(remote, &anything, early), SR_CORRUPT);
+        assert_int_equal(check_same(remote, &salvage, ""), SR_OK);
+        flip(remote, late);
+        flip(remote, early);
+        name_at(remote, -20, late);
     }
-    struct sr_buf gone = uploaded_read(far->world, early);
-    uploaded_remove(far->world, early);
-    assert_int_equal(check_same(far, &anything, "truncated: incremental backup"), SR_CORRUPT);
-    assert_int_equal(check_same(far, &salvage, ""), SR_OK);
-    uploaded_write(far->world, early, gone.data, gone.size);
+    struct sr_buf gone = uploaded_read(remote->world, early);
+    uploaded_remove(remote->world, early);
+    assert_int_equal(check_same(remote, &anything, "truncated: incremental backup"), SR_CORRUPT);
+    assert_int_equal(check_same(remote, &salvage, ""), SR_OK);
+    uploaded_write(remote->world, early, gone.data, gone.size);
     sr_buf_close(&gone);
-    assert_int_equal(check_same(far, &anything, ""), SR_OK);
+    assert_int_equal(check_same(remote, &anything, ""), SR_OK);
 }
 
-static void test_what_is_damaged_is_left_out(void **state)
+static void test_corrupt_archives_are_excluded(void **state)
 {
-    struct far *far = *state;
+    struct remote *remote = *state;
     struct sr_plan_exclusion without[] = {
-        {SR_ARCHIVE_FULL, far->all->full[1]->body->sequence},
-        {SR_ARCHIVE_INCREMENTAL, far->all->steps[30]->body->sequence},
+        {SR_ARCHIVE_FULL, remote->all->full[1]->body->sequence},
+        {SR_ARCHIVE_INCREMENTAL, remote->all->steps[30]->body->sequence},
     };
     struct sr_restore_options salvage = {.salvage = true, .excluded = without, .excluded_count = 2};
-    assert_int_equal(check_same(far, &salvage, ""), SR_OK);
+    assert_int_equal(check_same(remote, &salvage, ""), SR_OK);
 }
 
-/* One that could not be fetched ends the plan when it is its turn, not before, and is not taken for
- * one that is damaged. */
-static void test_a_network_that_fails(void **state)
+/* A failed download fails the plan only when planning reaches that manifest, and is not mistaken
+ * for corruption. */
+static void test_network_failures(void **state)
 {
-    struct far *far = *state;
+    struct remote *remote = *state;
     struct sr_restore_options salvage = {.salvage = true};
-    char damaged[SR_OBJECT_NAME_BYTES_MAX];
-    name_at(far, 20, damaged);
-    name_at(far, 23, net.name);
-    assert_int_equal(check_same(far, &anything, net.name), SR_NETWORK);
-    assert_int_equal(check_same(far, &salvage, "the connection broke"), SR_NETWORK);
-    flip(far, damaged);
-    assert_int_equal(check_same(far, &anything, damaged), SR_CORRUPT);
-    assert_int_equal(check_same(far, &salvage, net.name), SR_NETWORK);
-    flip(far, damaged);
-    name_at(far, 17, net.name);
-    flip(far, damaged);
-    assert_int_equal(check_same(far, &anything, net.name), SR_NETWORK);
-    flip(far, damaged);
+    char corrupt[SR_OBJECT_NAME_BYTES_MAX];
+    name_at(remote, 20, corrupt);
+    name_at(remote, 23, net.name);
+    assert_int_equal(check_same(remote, &anything, net.name), SR_NETWORK);
+    assert_int_equal(check_same(remote, &salvage, "the connection broke"), SR_NETWORK);
+    flip(remote, corrupt);
+    assert_int_equal(check_same(remote, &anything, corrupt), SR_CORRUPT);
+    assert_int_equal(check_same(remote, &salvage, net.name), SR_NETWORK);
+    flip(remote, corrupt);
+    name_at(remote, 17, net.name);
+    flip(remote, corrupt);
+    assert_int_equal(check_same(remote, &anything, net.name), SR_NETWORK);
+    flip(remote, corrupt);
     net.name[0] = 0;
 }
 
-/* As large as a manifest can be, and larger: so many are not kept in memory at a time, and each is
- * judged all the same. */
-static void test_large_ones(void **state)
+/* Uses manifests at and above the size limit. They do not all fit in memory at once, but each is
+ * still validated. */
+static void test_large_manifests(void **state)
 {
-    struct far *far = *state;
+    struct remote *remote = *state;
     struct sr_restore_options salvage = {.salvage = true};
     static uint8_t large[4 * 1024 * 1024 + 1];
     struct sr_buf kept[LARGE] = {{0}};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     for (int i = 0; i < LARGE; i++) {
-        name_at(far, 10 + i, name);
-        kept[i] = uploaded_read(far->world, name);
-        uploaded_write(far->world, name, large, sizeof(large) - (i % 4 == 0 ? 0 : 1));
+        name_at(remote, 10 + i, name);
+        kept[i] = uploaded_read(remote->world, name);
+        uploaded_write(remote->world, name, large, sizeof(large) - (i % 4 == 0 ? 0 : 1));
     }
-    name_at(far, 10, name);
-    assert_int_equal(check_same(far, &anything, "edited: it exceeds the maximum size"), SR_CORRUPT);
-    assert_int_equal(check_same(far, &salvage, ""), SR_OK);
+    name_at(remote, 10, name);
+    assert_int_equal(check_same(remote, &anything, "edited: it exceeds the maximum size"),
+                     SR_CORRUPT);
+    assert_int_equal(check_same(remote, &salvage, ""), SR_OK);
     for (int i = 0; i < LARGE; i++) {
-        name_at(far, 10 + i, name);
-        uploaded_write(far->world, name, kept[i].data, kept[i].size);
+        name_at(remote, 10 + i, name);
+        uploaded_write(remote->world, name, kept[i].data, kept[i].size);
         sr_buf_close(&kept[i]);
     }
-    assert_int_equal(check_same(far, &anything, ""), SR_OK);
+    assert_int_equal(check_same(remote, &anything, ""), SR_OK);
 }
 
 /* ---- Archives ---- */
 
 struct watched {
     atomic_bool busy;
-    atomic_uint crossed; /* two calls at a time */
-    size_t whole;
+    atomic_uint violations; /* concurrent or out-of-order callbacks */
+    size_t completed;
     uint64_t bytes;
-    uint64_t stop_at; /* once so many bytes are there; 0: never */
+    uint64_t stop_at; /* cancel after this many bytes; 0: never */
     atomic_bool stopping;
 };
 
-static void watch(void *arg, size_t whole, uint64_t bytes)
+static void watch(void *arg, size_t completed, uint64_t bytes)
 {
     struct watched *watched = arg;
-    atomic_fetch_add(&watched->crossed, atomic_exchange(&watched->busy, true) ? 1 : 0);
-    atomic_fetch_add(&watched->crossed, whole < watched->whole ? 1 : 0);
-    watched->whole = whole;
+    atomic_fetch_add(&watched->violations, atomic_exchange(&watched->busy, true) ? 1 : 0);
+    atomic_fetch_add(&watched->violations, completed < watched->completed ? 1 : 0);
+    watched->completed = completed;
     watched->bytes = bytes;
     if (watched->stop_at != 0 && bytes >= watched->stop_at) {
         atomic_store(&watched->stopping, true);
@@ -330,26 +335,27 @@ static void watch(void *arg, size_t whole, uint64_t bytes)
     atomic_store(&watched->busy, false);
 }
 
-static int fetch_all(struct far *far, size_t targets, const char *dir, struct watched *watched,
-                     struct sr_fetch *ret_fetch, size_t *ret_failed, struct sr_err *err)
+static int fetch_all(struct remote *remote, size_t targets, const char *dir,
+                     struct watched *watched, struct sr_fetch *ret_fetch, size_t *ret_failed,
+                     struct sr_err *err)
 {
     struct sr_fetch_all all = {
-        .targets = some(far, targets), .fetch = ret_fetch, .progress = watch, .arg = watched};
+        .targets = some(remote, targets), .fetch = ret_fetch, .progress = watch, .arg = watched};
     *ret_fetch = (struct sr_fetch){.dir = dir, .stopping = &watched->stopping};
-    int status = sr_fetch_all(&all, far->all->steps, far->all->step_count, ret_failed, err);
-    assert_int_equal(atomic_load(&watched->crossed), 0);
+    int status = sr_fetch_all(&all, remote->all->steps, remote->all->step_count, ret_failed, err);
+    assert_int_equal(atomic_load(&watched->violations), 0);
     return status;
 }
 
-/* All archives are in @dir, as they are on the target. */
-static void check_there(struct far *far, const struct sr_fetch *fetch)
+/* Asserts that all downloaded archives match those on the target. */
+static void check_there(struct remote *remote, const struct sr_fetch *fetch)
 {
-    for (size_t i = 0; i < far->all->step_count; i++) {
+    for (size_t i = 0; i < remote->all->step_count; i++) {
         char path[PATH_MAX];
         struct sr_err err = {0};
-        struct sr_buf there = uploaded_read(far->world, far->all->steps[i]->body->object);
+        struct sr_buf there = uploaded_read(remote->world, remote->all->steps[i]->body->object);
         uint8_t *here = sr_alloc(there.size + 1);
-        fixture_ok(sr_fetch_path(fetch, far->all->steps[i], path, &err), &err);
+        fixture_ok(sr_fetch_path(fetch, remote->all->steps[i], path, &err), &err);
         FILE *file = fopen(path, "re");
         assert_non_null(file);
         assert_int_equal(fread(here, 1, there.size + 1, file), there.size);
@@ -360,57 +366,58 @@ static void check_there(struct far *far, const struct sr_fetch *fetch)
     }
 }
 
-static void fetch_all_ok(struct far *far, size_t targets, const char *dir, struct sr_fetch *fetch)
+static void fetch_all_ok(struct remote *remote, size_t targets, const char *dir,
+                         struct sr_fetch *fetch)
 {
     struct watched watched = {0};
     struct sr_err err = {0};
     size_t failed = 0;
-    fixture_ok(fetch_all(far, targets, dir, &watched, fetch, &failed, &err), &err);
-    assert_int_equal(failed, far->all->step_count);
-    assert_int_equal(watched.whole, far->all->step_count);
-    assert_int_equal(watched.bytes, far->all->bytes);
-    assert_int_equal(fetch->fetched_bytes + fetch->kept_bytes, far->all->bytes);
-    check_there(far, fetch);
+    fixture_ok(fetch_all(remote, targets, dir, &watched, fetch, &failed, &err), &err);
+    assert_int_equal(failed, remote->all->step_count);
+    assert_int_equal(watched.completed, remote->all->step_count);
+    assert_int_equal(watched.bytes, remote->all->bytes);
+    assert_int_equal(fetch->fetched_bytes + fetch->kept_bytes, remote->all->bytes);
+    check_there(remote, fetch);
 }
 
 static void test_all_archives_are_fetched(void **state)
 {
     static const size_t counts[] = {1, 2, TARGETS_MAX};
-    struct far *far = *state;
+    struct remote *remote = *state;
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         struct sr_fetch fetch;
         char dir[64];
         work_dir_create(dir);
-        fetch_all_ok(far, counts[i], dir, &fetch);
+        fetch_all_ok(remote, counts[i], dir, &fetch);
         assert_int_equal(fetch.kept_bytes, 0);
-        fetch_all_ok(far, counts[i], dir, &fetch);
+        fetch_all_ok(remote, counts[i], dir, &fetch);
         assert_int_equal(fetch.fetched_bytes, 0);
         work_dir_remove(dir);
     }
 }
 
-static void test_it_stops_and_goes_on(void **state)
+static void test_resumes_after_cancellation(void **state)
 {
-    struct far *far = *state;
-    struct watched watched = {.stop_at = far->all->bytes / 2};
+    struct remote *remote = *state;
+    struct watched watched = {.stop_at = remote->all->bytes / 2};
     struct sr_fetch first;
     struct sr_fetch second;
     struct sr_err err = {0};
     size_t failed = 0;
     char dir[64];
     work_dir_create(dir);
-    assert_int_equal(fetch_all(far, 4, dir, &watched, &first, &failed, &err), SR_CLOSED);
-    assert_in_range(watched.whole, 1, far->all->step_count - 1);
-    fetch_all_ok(far, 4, dir, &second);
+    assert_int_equal(fetch_all(remote, 4, dir, &watched, &first, &failed, &err), SR_CLOSED);
+    assert_in_range(watched.completed, 1, remote->all->step_count - 1);
+    fetch_all_ok(remote, 4, dir, &second);
     assert_true(second.kept_bytes > 0);
     assert_true(second.fetched_bytes > 0);
     work_dir_remove(dir);
 }
 
-static void test_the_first_archive_that_is_damaged_is_told(void **state)
+static void test_the_first_corrupt_archive_is_reported(void **state)
 {
     static const size_t at[] = {40, 20, 23};
-    struct far *far = *state;
+    struct remote *remote = *state;
     size_t lowest = SIZE_MAX;
     for (size_t i = 0; i < 3; i++) {
         struct watched watched = {0};
@@ -419,17 +426,17 @@ static void test_the_first_archive_that_is_damaged_is_told(void **state)
         size_t failed = 0;
         char dir[64];
         work_dir_create(dir);
-        flip(far, far->all->steps[at[i]]->body->object);
+        flip(remote, remote->all->steps[at[i]]->body->object);
         lowest = at[i] < lowest ? at[i] : lowest;
-        assert_int_equal(fetch_all(far, TARGETS_MAX, dir, &watched, &fetch, &failed, &err),
+        assert_int_equal(fetch_all(remote, TARGETS_MAX, dir, &watched, &fetch, &failed, &err),
                          SR_CORRUPT);
         assert_int_equal(failed, lowest);
-        assert_non_null(strstr(err.text, far->all->steps[lowest]->body->object));
+        assert_non_null(strstr(err.text, remote->all->steps[lowest]->body->object));
         assert_int_equal(strncmp(err.text, "edited: ", 8), 0);
         work_dir_remove(dir);
     }
     for (size_t i = 0; i < 3; i++) {
-        flip(far, far->all->steps[at[i]]->body->object);
+        flip(remote, remote->all->steps[at[i]]->body->object);
     }
 }
 
@@ -437,14 +444,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_same_plan),
-        cmocka_unit_test(test_it_ends_where_the_bound_is),
-        cmocka_unit_test(test_the_same_is_said_of_what_is_wrong),
-        cmocka_unit_test(test_what_is_damaged_is_left_out),
-        cmocka_unit_test(test_a_network_that_fails),
-        cmocka_unit_test(test_large_ones),
+        cmocka_unit_test(test_planning_stops_at_the_requested_point),
+        cmocka_unit_test(test_the_same_errors),
+        cmocka_unit_test(test_corrupt_archives_are_excluded),
+        cmocka_unit_test(test_network_failures),
+        cmocka_unit_test(test_large_manifests),
         cmocka_unit_test(test_all_archives_are_fetched),
-        cmocka_unit_test(test_it_stops_and_goes_on),
-        cmocka_unit_test(test_the_first_archive_that_is_damaged_is_told),
+        cmocka_unit_test(test_resumes_after_cancellation),
+        cmocka_unit_test(test_the_first_corrupt_archive_is_reported),
     };
-    return cmocka_run_group_tests(tests, far_open, far_close);
+    return cmocka_run_group_tests(tests, remote_open, remote_close);
 }

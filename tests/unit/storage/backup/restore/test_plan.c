@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a target has, what of it is chosen, and how what is wrong is told.
+ * Tests restore planning: which backups on a target are chosen, and how problems are reported.
  */
 #include "tests/unit/storage/backup/uploaded.h"
 #include "tests/unit/storage/target/memory_target.h"
@@ -12,7 +12,8 @@ static int64_t until_of(const struct sr_manifest *manifest)
     return manifest->body->until_revision;
 }
 
-/* Each step begins where what is before it ended, or earlier, and leads further. */
+/* Asserts that each step starts at or before the end of the previous one, and advances the
+ * revision. */
 static void check_steps(const struct sr_plan *plan)
 {
     uint64_t bytes = 0;
@@ -29,7 +30,7 @@ static void check_steps(const struct sr_plan *plan)
     assert_int_equal(plan->bytes, bytes);
 }
 
-static void test_all_there_is(void **state)
+static void test_the_default_plan_restores_the_latest_revision(void **state)
 {
     struct world *world = backup_world();
     int64_t revision = sr_store_revision(world->fixture.store);
@@ -52,21 +53,21 @@ static void test_all_there_is(void **state)
     world_close(world);
 }
 
-static void test_every_revision_has_a_way(void **state)
+static void test_every_revision_has_a_plan(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
     int64_t first = until_of(all->full[0]);
     (void)state;
     for (int64_t revision = first; revision <= all->revision; revision++) {
-        struct sr_restore_options wish = {.revision = revision};
-        struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+        struct sr_restore_options options = {.revision = revision};
+        struct sr_plan *plan = uploaded_plan_ok(world, &options);
         check_steps(plan);
         bool second = revision >= until_of(plan->full[1]);
         assert_ptr_equal(plan->steps[0], plan->full[second ? 1 : 0]);
         assert_int_equal(plan->revision, revision);
         assert_true(until_of(sr_plan_last(plan)) >= revision);
-        if (plan->step_count > 1) { /* none that is not needed */
+        if (plan->step_count > 1) { /* no step is superfluous */
             assert_true(until_of(plan->steps[plan->step_count - 2]) < revision);
         }
         assert_int_equal(sr_plan_stops_within(plan), until_of(sr_plan_last(plan)) > revision);
@@ -82,15 +83,15 @@ static void test_every_revision_has_a_way(void **state)
     world_close(world);
 }
 
-static void test_every_second_has_a_way(void **state)
+static void test_every_time_has_a_plan(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
     uint64_t first = sr_plan_time(all->full[0]);
     (void)state;
     for (uint64_t ms = first; ms <= all->newest_ms; ms += 500) {
-        struct sr_restore_options wish = {.time_ms = ms};
-        struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+        struct sr_restore_options options = {.time_ms = ms};
+        struct sr_plan *plan = uploaded_plan_ok(world, &options);
         check_steps(plan);
         assert_true(sr_plan_time(plan->steps[0]) <= ms);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
@@ -110,29 +111,29 @@ static void test_every_second_has_a_way(void **state)
     world_close(world);
 }
 
-static void test_one_snapshot_is_asked_for(void **state)
+static void test_a_specific_full_backup(void **state)
 {
     struct world *world = backup_world();
-    struct sr_restore_options wish = {.sequence = 1, .target = "far"};
+    struct sr_restore_options options = {.sequence = 1, .target = "far"};
     (void)state;
-    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+    struct sr_plan *plan = uploaded_plan_ok(world, &options);
     check_steps(plan);
     assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
-    wish.sequence = 9;
-    assert_plan_fails(world, &wish, SR_NOT_FOUND, "full backup 9 does not exist");
+    options.sequence = 9;
+    assert_plan_fails(world, &options, SR_NOT_FOUND, "full backup 9 does not exist");
     world_close(world);
 }
 
-static void test_nothing_is_there(void **state)
+static void test_no_backups(void **state)
 {
     struct world *world = world_open(DAY);
-    struct sr_restore_options wish = {.cluster_id = 0xaa};
+    struct sr_restore_options options = {.cluster_id = 0xaa};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     assert_plan_fails(world, &anything, SR_NOT_FOUND, "there are no backups");
-    assert_plan_fails(world, &wish, SR_NOT_FOUND,
+    assert_plan_fails(world, &options, SR_NOT_FOUND,
                       "there are no backups of cluster 00000000000000aa");
     world_run(world, MINUTE, SECOND);
     run_incremental_backup(world, 3);
@@ -142,7 +143,7 @@ static void test_nothing_is_there(void **state)
     world_close(world);
 }
 
-/* ---- What is foreign ---- */
+/* ---- Foreign backups ---- */
 
 static void copy_as(const struct world *world, const char *from, const char *to)
 {
@@ -166,40 +167,41 @@ static void test_several_clusters(void **state)
     (void)snprintf(copy, sizeof(copy), "00000000000000aa%s", strchr(name, '/'));
     copy_as(world, name, copy);
     assert_plan_fails(world, &anything, SR_INVALID, "there are 2 clusters: specify which one");
-    struct sr_restore_options wish = {.cluster_id = FIXTURE_CLUSTER};
-    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+    struct sr_restore_options options = {.cluster_id = FIXTURE_CLUSTER};
+    struct sr_plan *plan = uploaded_plan_ok(world, &options);
     assert_int_equal(plan->full_count, 2);
     sr_plan_free(plan);
-    wish.cluster_id = 0xaa;
-    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: it belongs to cluster 00000000000000c1");
+    options.cluster_id = 0xaa;
+    assert_plan_fails(world, &options, SR_REJECTED,
+                      "foreign: it belongs to cluster 00000000000000c1");
     world_close(world);
 }
 
-static void test_who_has_signed(void **state)
+static void test_signer_target_and_minimum_revision_are_checked(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
-    struct sr_restore_options wish = {.signed_by = all->fingerprint};
+    struct sr_restore_options options = {.signed_by = all->fingerprint};
     uint8_t other[SR_SIGNING_BYTES] = {1};
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     (void)state;
-    sr_plan_free(uploaded_plan_ok(world, &wish));
+    sr_plan_free(uploaded_plan_ok(world, &options));
     sr_fingerprint(other, fingerprint);
-    wish.signed_by = fingerprint;
-    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: ");
-    wish = (struct sr_restore_options){.public_key = other};
-    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: ");
-    wish = (struct sr_restore_options){.target = "near"};
-    assert_plan_fails(world, &wish, SR_REJECTED, "foreign: it was made for target far");
-    wish = (struct sr_restore_options){.revision_min = all->revision};
-    sr_plan_free(uploaded_plan_ok(world, &wish));
-    wish.revision_min++;
-    assert_plan_fails(world, &wish, SR_REJECTED, "stale: the backups end at revision");
+    options.signed_by = fingerprint;
+    assert_plan_fails(world, &options, SR_REJECTED, "foreign: ");
+    options = (struct sr_restore_options){.public_key = other};
+    assert_plan_fails(world, &options, SR_REJECTED, "foreign: ");
+    options = (struct sr_restore_options){.target = "near"};
+    assert_plan_fails(world, &options, SR_REJECTED, "foreign: it was made for target far");
+    options = (struct sr_restore_options){.revision_min = all->revision};
+    sr_plan_free(uploaded_plan_ok(world, &options));
+    options.revision_min++;
+    assert_plan_fails(world, &options, SR_REJECTED, "stale: the backups end at revision");
     sr_plan_free(all);
     world_close(world);
 }
 
-/* What a key of somebody else has signed, with all that is public as it was. */
+/* Re-signs unchanged manifests with an unknown key. */
 static void test_a_forged_manifest(void **state)
 {
     struct world *world = backup_world();
@@ -217,7 +219,7 @@ static void test_a_forged_manifest(void **state)
     sr_buf_clear(&file);
     fixture_ok(sr_manifest_sign(sr_plan_last(all)->body, seed, &file, sha256, &err), &err);
     struct sr_buf good = {0};
-    memset(seed, 7, sizeof(seed)); /* the cluster's own */
+    memset(seed, 7, sizeof(seed)); /* the cluster's key */
     fixture_ok(sr_manifest_sign(all->full[1]->body, seed, &good, sha256, &err), &err);
     uploaded_write(world, name, good.data, good.size);
     sr_plan_free(uploaded_plan_ok(world, &anything));
@@ -230,9 +232,9 @@ static void test_a_forged_manifest(void **state)
     world_close(world);
 }
 
-/* ---- What is damaged ---- */
+/* ---- Corrupt and missing backups ---- */
 
-static void test_every_flip_of_a_manifest_is_refused(void **state)
+static void test_every_bit_flip_in_a_manifest_is_rejected(void **state)
 {
     struct world *world = backup_world();
     static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
@@ -264,7 +266,7 @@ static void test_every_flip_of_a_manifest_is_refused(void **state)
     world_close(world);
 }
 
-static void test_another_one_in_its_place(void **state)
+static void test_swapped_manifests_are_rejected(void **state)
 {
     struct world *world = backup_world();
     char first[SR_OBJECT_NAME_BYTES_MAX];
@@ -284,8 +286,8 @@ static void test_another_one_in_its_place(void **state)
     world_close(world);
 }
 
-/* Also what is not needed for the newest state is told, if it is a snapshot: it is one less. */
-static void test_a_snapshot_that_is_gone(void **state)
+/* A missing full backup produces a warning even if the newest state does not need it. */
+static void test_a_missing_full_backup(void **state)
 {
     struct world *world = backup_world();
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -299,7 +301,7 @@ static void test_a_snapshot_that_is_gone(void **state)
     world_close(world);
 }
 
-static void test_changes_that_are_gone(void **state)
+static void test_a_missing_incremental_backup(void **state)
 {
     struct world *world = backup_world();
     struct sr_restore_options salvage = {.salvage = true};
@@ -317,7 +319,7 @@ static void test_changes_that_are_gone(void **state)
     assert_int_equal(plan->newest_revision, all->revision);
     assert_true(plan_has_warning(plan, "are missing"));
     sr_plan_free(plan);
-    struct sr_restore_options before = {.revision = left}; /* what is behind it does not matter */
+    struct sr_restore_options before = {.revision = left}; /* the later gap does not matter */
     plan = uploaded_plan_ok(world, &before);
     assert_int_equal(plan->revision, left);
     sr_plan_free(plan);
@@ -325,7 +327,7 @@ static void test_changes_that_are_gone(void **state)
     world_close(world);
 }
 
-static void test_salvage_leaves_out_what_is_damaged(void **state)
+static void test_salvage_skips_corrupt_manifests(void **state)
 {
     struct world *world = backup_world();
     struct sr_restore_options salvage = {.salvage = true};
@@ -337,7 +339,7 @@ static void test_salvage_leaves_out_what_is_damaged(void **state)
     uploaded_write(world, name, file.data, file.size);
     assert_plan_fails(world, &anything, SR_CORRUPT, "edited: ");
     struct sr_plan *plan = uploaded_plan_ok(world, &salvage);
-    check_steps(plan); /* from the first snapshot on, nothing is lost */
+    check_steps(plan); /* restoring from the first full backup loses nothing */
     assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     assert_true(plan_has_warning(plan, "skipped: manifest"));
@@ -346,7 +348,7 @@ static void test_salvage_leaves_out_what_is_damaged(void **state)
     world_close(world);
 }
 
-static void test_salvage_goes_without_damaged_archives(void **state)
+static void test_salvage_skips_corrupt_archives(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
@@ -367,7 +369,7 @@ static void test_salvage_goes_without_damaged_archives(void **state)
     check_steps(plan);
     assert_int_equal(plan->revision, sr_plan_last(all)->body->since_revision);
     sr_plan_free(plan);
-    salvage.salvage = false; /* nothing is left out unless it was asked for */
+    salvage.salvage = false; /* exclusions apply only with salvage */
     plan = uploaded_plan_ok(world, &salvage);
     assert_int_equal(plan->revision, all->revision);
     sr_plan_free(plan);
@@ -375,8 +377,8 @@ static void test_salvage_goes_without_damaged_archives(void **state)
     world_close(world);
 }
 
-/* Compaction has removed what was yet to be shipped: nobody can have a revision in between. */
-static void test_a_gap_that_a_snapshot_has_closed(void **state)
+/* Compaction removed revisions before they were backed up, so none of them can be restored. */
+static void test_a_gap_followed_by_a_full_backup(void **state)
 {
     struct world *world = world_open(365 * DAY);
     (void)state;
@@ -405,122 +407,122 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
     int64_t second = until_of(plan->full[1]);
     assert_true(second > before + 50);
     sr_plan_free(plan);
-    struct sr_restore_options wish = {.revision = before};
-    plan = uploaded_plan_ok(world, &wish);
+    struct sr_restore_options options = {.revision = before};
+    plan = uploaded_plan_ok(world, &options);
     assert_int_equal(plan->revision, before);
     sr_plan_free(plan);
-    wish.revision = before + 20;
-    assert_plan_fails(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
-    wish = (struct sr_restore_options){.time_ms = before_ms + SECOND / 2};
-    assert_plan_fails(world, &wish, SR_NOT_FOUND, "were never backed up, or have been deleted");
-    wish =
-        (struct sr_restore_options){.sequence = 1}; /* a restore test of it goes as far as it can */
-    plan = uploaded_plan_ok(world, &wish);
+    options.revision = before + 20;
+    assert_plan_fails(world, &options, SR_NOT_FOUND, "were never backed up, or have been deleted");
+    options = (struct sr_restore_options){.time_ms = before_ms + SECOND / 2};
+    assert_plan_fails(world, &options, SR_NOT_FOUND, "were never backed up, or have been deleted");
+    options = (struct sr_restore_options){.sequence = 1}; /* a restore test stops at the gap */
+    plan = uploaded_plan_ok(world, &options);
     assert_int_equal(plan->revision, before);
     assert_true(plan_has_warning(plan, "are missing"));
     sr_plan_free(plan);
     world_close(world);
 }
 
-/* ---- What is kept back, and what no list has any more ---- */
+/* ---- Unreadable and unlisted backups ---- */
 
-/* All that was shipped, in a place whose faults are the test's. */
-static void copy_all(struct world *world, struct memory_bucket *place)
+/* Copies all uploaded objects to an in-memory bucket, where faults can be injected. */
+static void copy_all(struct world *world, struct memory_bucket *bucket)
 {
     static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
     for (size_t k = 0; k < 2; k++) {
         struct objects objects = world_objects(world, kinds[k]);
         for (size_t i = 0; i < objects.count; i++) {
-            struct memory_object *object = memory_add(place, objects.names[i]);
-            sr_buf_close(&object->data); /* it may have been there before */
+            struct memory_object *object = memory_add(bucket, objects.names[i]);
+            sr_buf_close(&object->data); /* it may already exist */
             object->data = uploaded_read(world, objects.names[i]);
         }
         sr_free(objects.names);
     }
 }
 
-static int plan_of(struct memory_bucket *place, const struct sr_restore_options *wish,
+static int plan_of(struct memory_bucket *bucket, const struct sr_restore_options *options,
                    struct sr_plan **ret, struct sr_err *err)
 {
-    struct sr_target *target = memory_target(place);
-    int status = sr_plan_create(target, wish, ret, err);
+    struct sr_target *target = memory_target(bucket);
+    int status = sr_plan_create(target, options, ret, err);
     sr_target_close(target);
     return status;
 }
 
 /* A lifecycle rule has moved it to cold storage. */
-static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **state)
+static void test_a_manifest_in_cold_storage_fails_only_plans_that_need_it(void **state)
 {
     struct world *world = backup_world();
-    struct memory_bucket place = {.now_ms = &world->now_ms};
+    struct memory_bucket bucket = {.now_ms = &world->now_ms};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     char first[SR_OBJECT_NAME_BYTES_MAX];
     char second[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
-    copy_all(world, &place);
+    copy_all(world, &bucket);
     uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, first);
     uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, second);
-    memory_get_object(&place, first)->unreadable = true;
-    fixture_ok(plan_of(&place, &anything, &plan, &err), &err);
+    memory_get_object(&bucket, first)->unreadable = true;
+    fixture_ok(plan_of(&bucket, &anything, &plan, &err), &err);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     assert_true(plan_has_warning(plan, "cannot be read: "));
     int64_t base = until_of(sr_plan_base(plan));
     sr_plan_free(plan);
-    struct sr_restore_options wish = {.revision = base - 1};
-    assert_int_equal(plan_of(&place, &wish, &plan, &err), SR_REJECTED);
+    struct sr_restore_options options = {.revision = base - 1};
+    assert_int_equal(plan_of(&bucket, &options, &plan, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "InvalidObjectState"));
     sr_plan_free(plan);
-    /* The newest: the one before, and changes, make up for it. */
-    memory_get_object(&place, first)->unreadable = false;
-    memory_get_object(&place, second)->unreadable = true;
-    fixture_ok(plan_of(&place, &anything, &plan, &err), &err);
+    /* If the newest full backup is unreadable, the previous one and the incremental backups replace
+     * it. */
+    memory_get_object(&bucket, first)->unreadable = false;
+    memory_get_object(&bucket, second)->unreadable = true;
+    fixture_ok(plan_of(&bucket, &anything, &plan, &err), &err);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
     uploaded_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, second);
-    memory_get_object(&place, second)->unreadable = true;
-    assert_int_equal(plan_of(&place, &anything, &plan, &err), SR_REJECTED);
+    memory_get_object(&bucket, second)->unreadable = true;
+    assert_int_equal(plan_of(&bucket, &anything, &plan, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, second));
     sr_plan_free(plan);
-    memory_clear(&place);
+    memory_clear(&bucket);
     world_close(world);
 }
 
-/* Retention has dropped it from the catalogue, and from what newer ones name, and the bucket does
- * not let it go. */
-static void test_what_could_not_be_removed_is_offered(void **state)
+/* Retention has removed a backup from the catalog and from newer manifests, but the bucket did not
+ * allow deleting it. */
+static void test_a_pruned_backup_that_still_exists_is_usable(void **state)
 {
     struct world *world = backup_world();
-    struct memory_bucket place = {.now_ms = &world->now_ms};
+    struct memory_bucket bucket = {.now_ms = &world->now_ms};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     (void)state;
-    copy_all(world, &place);
+    copy_all(world, &bucket);
     world->config.retention.last = 1;
     world->config.retention.incremental_days = 0;
     run_full_backup(world);
     run_full_backup(world);
-    copy_all(world, &place);
+    copy_all(world, &bucket);
     struct objects left = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(left.count, 2);
     sr_free(left.names);
-    fixture_ok(plan_of(&place, &anything, &plan, &err), &err);
+    fixture_ok(plan_of(&bucket, &anything, &plan, &err), &err);
     assert_int_equal(plan->full_count, 3);
     int64_t oldest = until_of(plan->full[0]);
     sr_plan_free(plan);
     for (int64_t revision = oldest; revision < oldest + 12; revision++) {
-        struct sr_restore_options wish = {.revision = revision};
-        fixture_ok(plan_of(&place, &wish, &plan, &err), &err);
+        struct sr_restore_options options = {.revision = revision};
+        fixture_ok(plan_of(&bucket, &options, &plan, &err), &err);
         assert_int_equal(plan->revision, revision);
         check_steps(plan);
         sr_plan_free(plan);
     }
-    memory_clear(&place);
+    memory_clear(&bucket);
     world_close(world);
 }
 
-/* A member whose claim was lost has put the same changes once more, much later. */
-static void test_changes_that_are_there_twice_hide_none(void **state)
+/* A member that lost its claim uploads the same revisions again, much later. */
+static void test_a_duplicate_incremental_hides_no_others(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
@@ -528,7 +530,7 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
     size_t middle = all->incremental_count / 2;
     Strongroom__Manifest *again = all->incrementals[middle]->body;
     const uint64_t from_ms = sr_plan_time(all->incrementals[middle]) + 1;
-    uint8_t seed[SR_SIGNING_BYTES]; /* the cluster's own */
+    uint8_t seed[SR_SIGNING_BYTES]; /* the cluster's key */
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     char object[SR_OBJECT_NAME_BYTES_MAX];
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -546,8 +548,8 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
     fixture_ok(sr_manifest_sign(again, seed, &file, sha256, &err), &err);
     uploaded_write(world, name, file.data, file.size);
     for (uint64_t ms = from_ms; ms <= last_ms; ms += 500) {
-        struct sr_restore_options wish = {.time_ms = ms};
-        struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+        struct sr_restore_options options = {.time_ms = ms};
+        struct sr_plan *plan = uploaded_plan_ok(world, &options);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
         sr_plan_free(plan);
     }
@@ -556,8 +558,8 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
     world_close(world);
 }
 
-/* As another cluster of the same name did: --signed-by tells them apart. */
-static void test_two_that_ship_to_one_place_are_told_apart(void **state)
+/* Another cluster with the same ID uploads to the same prefix. --signed-by selects one of them. */
+static void test_two_clusters_in_one_prefix_are_distinguished(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
@@ -577,8 +579,8 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
                    theirs);
     uploaded_write(world, theirs, file.data, file.size);
     assert_plan_fails(world, &anything, SR_REJECTED, "choose one with --signed-by");
-    struct sr_restore_options wish = {.signed_by = all->fingerprint};
-    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+    struct sr_restore_options options = {.signed_by = all->fingerprint};
+    struct sr_plan *plan = uploaded_plan_ok(world, &options);
     assert_int_equal(plan->full_count, 2);
     assert_int_equal(plan->revision, all->revision);
     sr_plan_free(plan);
@@ -589,7 +591,7 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
 
 /* ---- Keys ---- */
 
-static void test_for_whom_it_is_sealed(void **state)
+static void test_the_recovery_key_is_checked(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *plan = uploaded_plan_ok(world, &anything);
@@ -608,26 +610,26 @@ static void test_for_whom_it_is_sealed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_all_there_is),
-        cmocka_unit_test(test_every_revision_has_a_way),
-        cmocka_unit_test(test_every_second_has_a_way),
-        cmocka_unit_test(test_one_snapshot_is_asked_for),
-        cmocka_unit_test(test_nothing_is_there),
+        cmocka_unit_test(test_the_default_plan_restores_the_latest_revision),
+        cmocka_unit_test(test_every_revision_has_a_plan),
+        cmocka_unit_test(test_every_time_has_a_plan),
+        cmocka_unit_test(test_a_specific_full_backup),
+        cmocka_unit_test(test_no_backups),
         cmocka_unit_test(test_several_clusters),
-        cmocka_unit_test(test_who_has_signed),
+        cmocka_unit_test(test_signer_target_and_minimum_revision_are_checked),
         cmocka_unit_test(test_a_forged_manifest),
-        cmocka_unit_test(test_every_flip_of_a_manifest_is_refused),
-        cmocka_unit_test(test_another_one_in_its_place),
-        cmocka_unit_test(test_a_snapshot_that_is_gone),
-        cmocka_unit_test(test_changes_that_are_gone),
-        cmocka_unit_test(test_salvage_leaves_out_what_is_damaged),
-        cmocka_unit_test(test_salvage_goes_without_damaged_archives),
-        cmocka_unit_test(test_a_gap_that_a_snapshot_has_closed),
-        cmocka_unit_test(test_a_manifest_in_cold_storage_hinders_only_who_needs_it),
-        cmocka_unit_test(test_what_could_not_be_removed_is_offered),
-        cmocka_unit_test(test_changes_that_are_there_twice_hide_none),
-        cmocka_unit_test(test_two_that_ship_to_one_place_are_told_apart),
-        cmocka_unit_test(test_for_whom_it_is_sealed),
+        cmocka_unit_test(test_every_bit_flip_in_a_manifest_is_rejected),
+        cmocka_unit_test(test_swapped_manifests_are_rejected),
+        cmocka_unit_test(test_a_missing_full_backup),
+        cmocka_unit_test(test_a_missing_incremental_backup),
+        cmocka_unit_test(test_salvage_skips_corrupt_manifests),
+        cmocka_unit_test(test_salvage_skips_corrupt_archives),
+        cmocka_unit_test(test_a_gap_followed_by_a_full_backup),
+        cmocka_unit_test(test_a_manifest_in_cold_storage_fails_only_plans_that_need_it),
+        cmocka_unit_test(test_a_pruned_backup_that_still_exists_is_usable),
+        cmocka_unit_test(test_a_duplicate_incremental_hides_no_others),
+        cmocka_unit_test(test_two_clusters_in_one_prefix_are_distinguished),
+        cmocka_unit_test(test_the_recovery_key_is_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A member was removed and has the key that signed: what was shipped before is restored as ever,
- * and what that member signs now is not.
+ * Tests restore after a member removal has rotated the backup secret. Backups from before the
+ * rotation can still be restored, but anything that the removed member signs with the retired key
+ * afterward is ignored.
  */
 #include "tests/unit/storage/backup/uploaded.h"
 
@@ -25,8 +26,9 @@ static void fingerprint_of(uint64_t removals, char out[SR_FINGERPRINT_CHARS + 1]
     sr_fingerprint(key, out);
 }
 
-/* Two snapshots and their changes by the first key, then as much by the second. */
-static struct world *renewed_world(void)
+/* Makes two full backups and their incremental backups with the first key, then more with the
+ * second. */
+static struct world *rotated_world(void)
 {
     struct world *world = backup_world();
     world_rotate_secret(world);
@@ -35,11 +37,11 @@ static struct world *renewed_world(void)
     return world;
 }
 
-/* Every revision from the first snapshot on, and every second. */
+/* Asserts that every revision and time since the first full backup can be planned. */
 static void expect_all(struct world *world, const char *signed_by)
 {
-    struct sr_restore_options wish = {.signed_by = signed_by};
-    struct sr_plan *all = uploaded_plan_ok(world, &wish);
+    struct sr_restore_options options = {.signed_by = signed_by};
+    struct sr_plan *all = uploaded_plan_ok(world, &options);
     assert_int_equal(all->revision, sr_store_revision(world->fixture.store));
     for (int64_t revision = until_of(all->full[0]); revision <= all->revision; revision++) {
         struct sr_restore_options up_to = {.revision = revision, .signed_by = signed_by};
@@ -58,24 +60,24 @@ static void expect_all(struct world *world, const char *signed_by)
     sr_plan_free(all);
 }
 
-static void test_what_was_shipped_before_is_restored(void **state)
+static void test_backups_from_before_the_rotation_are_restored(void **state)
 {
     char old[SR_FINGERPRINT_CHARS + 1];
     char present[SR_FINGERPRINT_CHARS + 1];
-    struct world *world = renewed_world();
+    struct world *world = rotated_world();
     (void)state;
     fingerprint_of(0, old);
     fingerprint_of(1, present);
     struct sr_plan *plan = uploaded_plan_ok(world, &anything);
-    assert_int_equal(plan->full_count, 3); /* a new one came at once */
+    assert_int_equal(plan->full_count, 3); /* the rotation triggered a full backup */
     assert_string_equal(plan->fingerprint, present);
     assert_int_equal(plan->warning_count, 0);
     sr_plan_free(plan);
     expect_all(world, NULL);
     expect_all(world, present);
-    /* Who has the old paper is told. */
-    struct sr_restore_options wish = {.signed_by = old};
-    plan = uploaded_plan_ok(world, &wish);
+    /* Requesting the retired fingerprint produces a warning. */
+    struct sr_restore_options options = {.signed_by = old};
+    plan = uploaded_plan_ok(world, &options);
     assert_string_equal(plan->fingerprint, old);
     assert_int_equal(plan->full_count, 2);
     assert_true(plan->revision < sr_store_revision(world->fixture.store));
@@ -85,20 +87,20 @@ static void test_what_was_shipped_before_is_restored(void **state)
     world_close(world);
 }
 
-static void test_members_are_removed_again_and_again(void **state)
+static void test_repeated_member_removals(void **state)
 {
-    struct world *world = renewed_world();
+    struct world *world = rotated_world();
     (void)state;
-    world_rotate_secret(world); /* twice, before anything was shipped */
+    world_rotate_secret(world); /* twice, with no backup in between */
     world_rotate_secret(world);
     run_incremental_backup(world, 5);
     world_rotate_secret(world);
-    world_run(world, MINUTE, SECOND); /* a snapshot, and nothing that follows it */
+    world_run(world, MINUTE, SECOND); /* a full backup with no incremental backup after it */
     expect_all(world, NULL);
     world_close(world);
 }
 
-static void test_what_has_an_earlier_name_of_the_target_is_restored(void **state)
+static void test_backups_under_an_earlier_target_name_are_restored(void **state)
 {
     static char name[] = "near";
     struct world *world = backup_world();
@@ -116,17 +118,18 @@ static void test_what_has_an_earlier_name_of_the_target_is_restored(void **state
     world_close(world);
 }
 
-/* Snapshots are kept for years. Each knows all keys before its own, changes the newest of them. */
-static void test_many_removals_between_two_snapshots(void **state)
+/* Full backups are kept for years, so each lists all retired keys. Incremental backups list only
+ * the newest. */
+static void test_many_removals_between_two_full_backups(void **state)
 {
-    struct world *world = renewed_world();
+    struct world *world = rotated_world();
     (void)state;
     for (unsigned i = 0; i < 40; i++) {
         world_rotate_secret(world);
     }
     run_incremental_backup(world, 5);
-    struct sr_restore_options wish = {.sequence = 1};
-    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+    struct sr_restore_options options = {.sequence = 1};
+    struct sr_plan *plan = uploaded_plan_ok(world, &options);
     assert_int_equal(plan->full[plan->full_count - 1]->body->n_retired_keys, 41);
     assert_int_equal(sr_plan_last(plan)->body->kind, SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(sr_plan_last(plan)->body->n_retired_keys, SR_INCREMENTAL_RETIRED_KEYS_MAX);
@@ -135,8 +138,9 @@ static void test_many_removals_between_two_snapshots(void **state)
     world_close(world);
 }
 
-/* Retention has dropped the first snapshot, and a lock keeps it there: the next one names it. */
-static void test_what_was_dropped_and_is_locked_is_offered(void **state)
+/* Retention has pruned the first full backup, but an object lock keeps it on the target. The next
+ * manifest links to it. */
+static void test_a_pruned_but_locked_backup_is_usable(void **state)
 {
     struct world *world = backup_world();
     uint64_t first = 1;
@@ -159,7 +163,7 @@ static void test_what_was_dropped_and_is_locked_is_offered(void **state)
     world_rotate_secret(world);
     run_incremental_backup(world, 5);
     for (int type = 0; type < 2; type++) {
-        uploaded_write(world, names[type], files[type].data, files[type].size); /* as locked */
+        uploaded_write(world, names[type], files[type].data, files[type].size); /* as if locked */
         sr_buf_close(&files[type]);
     }
     struct sr_plan *plan = uploaded_plan_ok(world, &anything);
@@ -169,8 +173,8 @@ static void test_what_was_dropped_and_is_locked_is_offered(void **state)
     world_close(world);
 }
 
-/* Changes are there at once, a snapshot takes hours. */
-static void test_before_there_is_a_snapshot_by_the_new_key(void **state)
+/* An incremental backup follows the rotation at once, but a full backup can take hours. */
+static void test_before_the_first_full_backup_with_the_new_key(void **state)
 {
     char present[SR_FINGERPRINT_CHARS + 1];
     struct world *world = backup_world();
@@ -192,34 +196,35 @@ static void test_before_there_is_a_snapshot_by_the_new_key(void **state)
     world_close(world);
 }
 
-/* ---- Who was removed ---- */
+/* ---- Forgeries by the removed member ---- */
 
-/* Sign @said anew with the key of @removals, as @sequence, up to @revision. */
-static void forge(struct world *world, Strongroom__Manifest *said, uint64_t removals,
+/* Signs and uploads @body as backup @sequence up to @revision, using the key that was current after
+ * @removals removals. */
+static void forge(struct world *world, Strongroom__Manifest *body, uint64_t removals,
                   uint64_t sequence, int64_t revision)
 {
     uint8_t secret[SR_BACKUP_SECRET_BYTES];
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     char object[SR_OBJECT_NAME_BYTES_MAX];
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    enum sr_archive_kind kind = (enum sr_archive_kind)said->kind;
+    enum sr_archive_kind kind = (enum sr_archive_kind)body->kind;
     struct sr_buf file = {0};
     struct sr_err err = {0};
     sr_object_name(FIXTURE_CLUSTER, kind, sequence, revision, SR_OBJECT_ARCHIVE, object);
     sr_object_name(FIXTURE_CLUSTER, kind, sequence, revision, SR_OBJECT_MANIFEST, name);
-    said->object = object;
-    said->sequence = sequence;
-    said->until_revision = revision;
-    said->versions++; /* so that it is another one */
+    body->object = object;
+    body->sequence = sequence;
+    body->until_revision = revision;
+    body->versions++; /* so that it differs from the original */
     world_secret_of(removals, secret);
-    fixture_ok(sr_manifest_sign(said, secret, &file, sha256, &err), &err);
+    fixture_ok(sr_manifest_sign(body, secret, &file, sha256, &err), &err);
     uploaded_write(world, name, file.data, file.size);
     sr_buf_close(&file);
 }
 
-static void test_a_later_snapshot_of_who_was_removed(void **state)
+static void test_a_forged_later_full_backup_is_ignored(void **state)
 {
-    struct world *world = renewed_world();
+    struct world *world = rotated_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
     (void)state;
     forge(world, all->full[1]->body, 0, 99, all->revision + 1000);
@@ -235,18 +240,18 @@ static void test_a_later_snapshot_of_who_was_removed(void **state)
     world_close(world);
 }
 
-/* Nothing says any more what had that number. */
-static void test_a_snapshot_in_the_place_of_one_that_is_gone(void **state)
+/* The forgery reuses the sequence number of a deleted full backup. */
+static void test_a_forged_replacement_of_a_full_backup_is_ignored(void **state)
 {
-    struct world *world = renewed_world();
+    struct world *world = rotated_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     uploaded_remove(world, name);
-    struct sr_restore_options wish = {.revision = until_of(all->full[1]) - 1};
+    struct sr_restore_options options = {.revision = until_of(all->full[1]) - 1};
     forge(world, all->full[0]->body, 0, all->full[0]->body->sequence, until_of(all->full[0]));
-    assert_plan_fails(world, &wish, SR_NOT_FOUND, "is before the oldest full backup");
+    assert_plan_fails(world, &options, SR_NOT_FOUND, "is before the oldest full backup");
     struct sr_plan *plan = uploaded_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 2);
     assert_true(plan_has_warning(plan, "which a removed member has"));
@@ -255,12 +260,13 @@ static void test_a_snapshot_in_the_place_of_one_that_is_gone(void **state)
     world_close(world);
 }
 
-/* Each of them in turn is another one: whatever the bound is, it is never put on anything. */
-static void test_changes_of_who_was_removed(void **state)
+/* Forges each incremental backup in turn. No plan uses the forgery, whatever revision is
+ * requested. */
+static void test_forged_incrementals_are_ignored(void **state)
 {
-    struct world *world = renewed_world();
-    struct sr_restore_options wish = {.sequence = 1};
-    struct sr_plan *all = uploaded_plan_ok(world, &wish);
+    struct world *world = rotated_world();
+    struct sr_restore_options options = {.sequence = 1};
+    struct sr_plan *all = uploaded_plan_ok(world, &options);
     uint64_t last_sequence = sr_plan_last(all)->body->sequence;
     (void)state;
     for (size_t i = 0; i < all->incremental_count; i++) {
@@ -269,7 +275,7 @@ static void test_changes_of_who_was_removed(void **state)
         sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, one->body->sequence, until_of(one),
                        SR_OBJECT_MANIFEST, name);
         struct sr_buf good = uploaded_read(world, name);
-        uint64_t versions = one->body->versions + 1; /* as forge says */
+        uint64_t versions = one->body->versions + 1; /* as forge sets it */
         forge(world, one->body, 0, one->body->sequence, until_of(one));
         for (int64_t revision = one->body->since_revision; revision <= until_of(one) + 1;
              revision++) {
@@ -278,16 +284,16 @@ static void test_changes_of_who_was_removed(void **state)
             struct sr_err err = {0};
             (void)uploaded_plan(world, &up_to, &plan, &err);
             for (size_t step = 0; step < plan->step_count; step++) {
-                const Strongroom__Manifest *said = plan->steps[step]->body;
-                assert_false(said->kind == SR_ARCHIVE_INCREMENTAL &&
-                             said->sequence == one->body->sequence && said->versions == versions);
+                const Strongroom__Manifest *body = plan->steps[step]->body;
+                assert_false(body->kind == SR_ARCHIVE_INCREMENTAL &&
+                             body->sequence == one->body->sequence && body->versions == versions);
             }
             sr_plan_free(plan);
         }
         uploaded_write(world, name, good.data, good.size);
         sr_buf_close(&good);
     }
-    /* Behind the last, and beyond all. */
+    /* A forgery after the last backup, with a higher revision. */
     Strongroom__Manifest *later = all->incrementals[0]->body;
     later->since_revision = all->revision;
     forge(world, later, 0, last_sequence + 50, all->revision + 1000);
@@ -296,13 +302,13 @@ static void test_changes_of_who_was_removed(void **state)
     world_close(world);
 }
 
-/* Two have shipped the same, or who was removed says so: the one that comes first by its name is
- * not believed, and hides the other one from nobody. */
-static void test_the_same_changes_once_more(void **state)
+/* A second manifest covers the same revisions, as a duplicate or a forgery. It sorts first by name,
+ * but it is not trusted and does not hide the real one. */
+static void test_a_forged_duplicate_incremental_is_ignored(void **state)
 {
-    struct world *world = renewed_world();
-    struct sr_restore_options wish = {.sequence = 1};
-    struct sr_plan *all = uploaded_plan_ok(world, &wish);
+    struct world *world = rotated_world();
+    struct sr_restore_options options = {.sequence = 1};
+    struct sr_plan *all = uploaded_plan_ok(world, &options);
     (void)state;
     for (size_t i = 1; i < all->incremental_count; i++) {
         struct sr_manifest *one = all->incrementals[i];
@@ -326,12 +332,12 @@ static void test_the_same_changes_once_more(void **state)
     world_close(world);
 }
 
-/* A key of its own, that follows the one it has, as the right one does. */
-static void test_another_successor(void **state)
+/* The removed member uses the retired key to sign a successor key of its own. */
+static void test_a_forged_successor_key_requires_a_fingerprint(void **state)
 {
-    struct world *world = renewed_world();
+    struct world *world = rotated_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
-    Strongroom__Manifest *said = all->full[2]->body;
+    Strongroom__Manifest *body = all->full[2]->body;
     uint8_t old[SR_BACKUP_SECRET_BYTES];
     uint8_t own[SR_BACKUP_SECRET_BYTES];
     uint8_t key[SR_SIGNING_BYTES];
@@ -340,40 +346,40 @@ static void test_another_successor(void **state)
     world_secret_of(0, old);
     world_secret_of(55, own);
     fixture_ok(sr_ed25519_public(own, key, &err), &err);
-    fixture_ok(sr_rotation_chain_sign(old, key, said->retired_keys[0]->signature.data, &err), &err);
-    forge(world, said, 55, 99, all->revision + 1000);
+    fixture_ok(sr_rotation_chain_sign(old, key, body->retired_keys[0]->signature.data, &err), &err);
+    forge(world, body, 55, 99, all->revision + 1000);
     assert_plan_fails(world, &anything, SR_REJECTED, "choose one with --signed-by");
     expect_all(world, all->fingerprint);
     sr_plan_free(all);
     world_close(world);
 }
 
-/* ---- All of it, looked at ---- */
+/* ---- Verification ---- */
 
-static void expect_verified(struct world *world, size_t slice, uint64_t foreign)
+static void expect_verified(struct world *world, size_t batch_size, uint64_t foreign)
 {
     struct sr_target *target = uploaded_target(world);
-    struct sr_verify verify = {.targets = {&target, 1}, .batch_size = slice};
+    struct sr_verify verify = {.targets = {&target, 1}, .batch_size = batch_size};
     struct sr_verified verified = {0};
     struct sr_err err = {0};
-    struct objects changes = world_objects(world, SR_ARCHIVE_INCREMENTAL);
+    struct objects incrementals = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     fixture_ok(sr_verify_all(&verify, &verified, &err), &err);
     assert_int_equal(verified.faults, 0);
     assert_int_equal(verified.full_backups, 3);
-    assert_int_equal(verified.incrementals, changes.count / 2);
+    assert_int_equal(verified.incrementals, incrementals.count / 2);
     assert_int_equal(verified.plan->foreign, foreign);
     sr_plan_free(verified.plan);
-    sr_free(changes.names);
+    sr_free(incrementals.names);
     sr_target_close(target);
 }
 
-static void test_what_was_shipped_before_is_verified(void **state)
+static void test_backups_from_before_the_rotation_are_verified(void **state)
 {
-    struct world *world = renewed_world();
+    struct world *world = rotated_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
     (void)state;
-    for (size_t slice = 1; slice < 12; slice++) {
-        expect_verified(world, slice, 0);
+    for (size_t batch_size = 1; batch_size < 12; batch_size++) {
+        expect_verified(world, batch_size, 0);
     }
     forge(world, all->full[1]->body, 0, 99, all->revision + 1000);
     expect_verified(world, 0, 1);
@@ -384,18 +390,18 @@ static void test_what_was_shipped_before_is_verified(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_was_shipped_before_is_restored),
-        cmocka_unit_test(test_members_are_removed_again_and_again),
-        cmocka_unit_test(test_what_has_an_earlier_name_of_the_target_is_restored),
-        cmocka_unit_test(test_many_removals_between_two_snapshots),
-        cmocka_unit_test(test_what_was_dropped_and_is_locked_is_offered),
-        cmocka_unit_test(test_before_there_is_a_snapshot_by_the_new_key),
-        cmocka_unit_test(test_a_later_snapshot_of_who_was_removed),
-        cmocka_unit_test(test_a_snapshot_in_the_place_of_one_that_is_gone),
-        cmocka_unit_test(test_changes_of_who_was_removed),
-        cmocka_unit_test(test_the_same_changes_once_more),
-        cmocka_unit_test(test_another_successor),
-        cmocka_unit_test(test_what_was_shipped_before_is_verified),
+        cmocka_unit_test(test_backups_from_before_the_rotation_are_restored),
+        cmocka_unit_test(test_repeated_member_removals),
+        cmocka_unit_test(test_backups_under_an_earlier_target_name_are_restored),
+        cmocka_unit_test(test_many_removals_between_two_full_backups),
+        cmocka_unit_test(test_a_pruned_but_locked_backup_is_usable),
+        cmocka_unit_test(test_before_the_first_full_backup_with_the_new_key),
+        cmocka_unit_test(test_a_forged_later_full_backup_is_ignored),
+        cmocka_unit_test(test_a_forged_replacement_of_a_full_backup_is_ignored),
+        cmocka_unit_test(test_forged_incrementals_are_ignored),
+        cmocka_unit_test(test_a_forged_duplicate_incremental_is_ignored),
+        cmocka_unit_test(test_a_forged_successor_key_requires_a_fingerprint),
+        cmocka_unit_test(test_backups_from_before_the_rotation_are_verified),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

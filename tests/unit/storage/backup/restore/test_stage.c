@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * From what was shipped to a state: at every revision and time, and never from anything else.
+ * Tests restoring downloaded backups at any revision or time, and rejecting wrong keys and wrong
+ * archives.
  */
 #include "tests/unit/storage/backup/restore/staging.h"
 
-static void check_refused(struct staging *staging, int status, const char *sentence)
+static void check_rejected(struct staging *staging, int status, const char *message)
 {
     struct sr_stage_result result;
     struct sr_err err = {0};
     int found = sr_stage_run(&staging->stage, &result, &err);
-    if (found != status || strstr(err.text, sentence) == NULL) {
+    if (found != status || strstr(err.text, message) == NULL) {
         fail_msg("%s: %s, not: %s: %s", sr_status_text(found), err.text, sr_status_text(status),
-                 sentence);
+                 message);
     }
 }
 
-static void test_all_there_is(void **state)
+static void test_the_latest_revision(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
@@ -35,8 +36,8 @@ static void test_all_there_is(void **state)
     world_close(world);
 }
 
-/* With the cluster's own secret, as a restore test on a node has it. */
-static void test_with_the_secret_of_the_cluster(void **state)
+/* Uses the backup secret, as a restore test on a node does. */
+static void test_with_the_backup_secret(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
@@ -61,9 +62,9 @@ static void test_every_revision(void **state)
     (void)state;
     for (int64_t revision = all->full[0]->body->until_revision; revision <= all->revision;
          revision++) {
-        struct sr_restore_options wish = {.revision = revision};
+        struct sr_restore_options options = {.revision = revision};
         struct staging staging;
-        staging_open(&staging, world, &wish);
+        staging_open(&staging, world, &options);
         struct sr_stage_result result = staging_run(&staging);
         assert_int_equal(result.staged.revision, revision);
         assert_int_equal(sr_store_revision(staging.to.store), revision);
@@ -75,8 +76,7 @@ static void test_every_revision(void **state)
     world_close(world);
 }
 
-/* At a time the state is what there was: all that was written before, nothing of what came later.
- */
+/* A restore to a time contains all earlier writes and no later ones. */
 static void test_every_few_seconds(void **state)
 {
     struct world *world = world_open(365 * DAY);
@@ -94,19 +94,19 @@ static void test_every_few_seconds(void **state)
     }
     world_run(world, MINUTE, SECOND);
     for (size_t i = 0; i < count; i += 7) {
-        struct sr_restore_options wish = {.time_ms = times[i] + 300};
+        struct sr_restore_options options = {.time_ms = times[i] + 300};
         struct staging staging;
-        staging_open(&staging, world, &wish);
+        staging_open(&staging, world, &options);
         struct sr_stage_result result = staging_run(&staging);
         assert_int_equal(result.staged.revision, revisions[i]);
-        assert_true(result.staged.time_ms <= wish.time_ms);
+        assert_true(result.staged.time_ms <= options.time_ms);
         archive_check_same_at(&world->fixture, &staging.to, revisions[i]);
         staging_close(&staging);
     }
     world_close(world);
 }
 
-static void test_revisions_go_on_later(void **state)
+static void test_the_revision_can_be_bumped(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
@@ -127,9 +127,9 @@ static void test_revisions_go_on_later(void **state)
     world_close(world);
 }
 
-/* ---- What is refused ---- */
+/* ---- Rejections ---- */
 
-static void test_keys_that_do_not_fit(void **state)
+static void test_wrong_keys_are_rejected(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
@@ -142,11 +142,11 @@ static void test_keys_that_do_not_fit(void **state)
     fixture_ok(sr_backup_secret_generate(&secret, &err), &err);
     staging_open(&staging, world, &anything);
     staging.keys = (struct sr_archive_keyring){.recovery_private = other};
-    check_refused(&staging, SR_KEY, "key");
+    check_rejected(&staging, SR_KEY, "key");
     staging.keys = (struct sr_archive_keyring){.secret = secret};
-    check_refused(&staging, SR_KEY, "key");
+    check_rejected(&staging, SR_KEY, "key");
     staging.keys = (struct sr_archive_keyring){0};
-    check_refused(&staging, SR_KEY, "key");
+    check_rejected(&staging, SR_KEY, "key");
     staging_close(&staging);
     sr_backup_secret_free(secret);
     sr_recovery_private_free(other);
@@ -160,8 +160,8 @@ static void copy(const char *from, const char *to)
     assert_int_equal(system(command), 0);
 }
 
-/* Behind the back of what compared it when it was fetched. */
-static void test_another_archive_in_its_place(void **state)
+/* Replaces an archive after the download has verified it. */
+static void test_a_swapped_archive_is_rejected(void **state)
 {
     struct sr_restore_options first = {.sequence = 1};
     struct world *world = backup_world();
@@ -174,7 +174,7 @@ static void test_another_archive_in_its_place(void **state)
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->steps[1], one, &err), &err);
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->steps[2], two, &err), &err);
     copy(two, one);
-    check_refused(&staging, SR_REJECTED, "swapped: ");
+    check_rejected(&staging, SR_REJECTED, "swapped: ");
     staging_close(&staging);
 
     staging_open(&staging, world, &first);
@@ -182,12 +182,12 @@ static void test_another_archive_in_its_place(void **state)
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->full[1], two, &err), &err);
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->full[0], one, &err), &err);
     copy(two, one);
-    check_refused(&staging, SR_REJECTED, "swapped: ");
+    check_rejected(&staging, SR_REJECTED, "swapped: ");
     staging_close(&staging);
     world_close(world);
 }
 
-static void test_an_archive_that_is_harmed(void **state)
+static void test_a_corrupt_archive_is_rejected(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
@@ -228,7 +228,7 @@ static void stop(void *arg, size_t number, uint64_t bytes)
     atomic_store(&stopping, number == *(const size_t *)arg);
 }
 
-static void test_it_stops_when_told_to(void **state)
+static void test_cancellation(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
@@ -240,7 +240,7 @@ static void test_it_stops_when_told_to(void **state)
         staging.stage.stopping = &stopping;
         staging.stage.progress = stop;
         staging.stage.arg = &number;
-        check_refused(&staging, SR_CLOSED, "canceled");
+        check_rejected(&staging, SR_CLOSED, "canceled");
         staging_close(&staging);
     }
     world_close(world);
@@ -249,15 +249,15 @@ static void test_it_stops_when_told_to(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_all_there_is),
-        cmocka_unit_test(test_with_the_secret_of_the_cluster),
+        cmocka_unit_test(test_the_latest_revision),
+        cmocka_unit_test(test_with_the_backup_secret),
         cmocka_unit_test(test_every_revision),
         cmocka_unit_test(test_every_few_seconds),
-        cmocka_unit_test(test_revisions_go_on_later),
-        cmocka_unit_test(test_keys_that_do_not_fit),
-        cmocka_unit_test(test_another_archive_in_its_place),
-        cmocka_unit_test(test_an_archive_that_is_harmed),
-        cmocka_unit_test(test_it_stops_when_told_to),
+        cmocka_unit_test(test_the_revision_can_be_bumped),
+        cmocka_unit_test(test_wrong_keys_are_rejected),
+        cmocka_unit_test(test_a_swapped_archive_is_rejected),
+        cmocka_unit_test(test_a_corrupt_archive_is_rejected),
+        cmocka_unit_test(test_cancellation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A state made of archives is that of the cluster that made them: at the end, at any revision, at
- * any time, whatever was compacted meanwhile; and what does not follow is refused.
+ * Tests that a store restored from archives matches the source at the latest revision, at any
+ * earlier revision, and at any time, regardless of compactions. Archives that do not continue the
+ * chain are rejected.
  */
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
@@ -23,7 +24,7 @@ static void chain_add_full(struct chain *chain, struct fixture *source)
     chain->count++;
 }
 
-static void chain_add_changes(struct chain *chain, struct fixture *source, int64_t since)
+static void chain_add_incremental(struct chain *chain, struct fixture *source, int64_t since)
 {
     chain->archives[chain->count] =
         archive_incremental(source, since, 0, NULL, 0, chain->count, &chain->infos[chain->count]);
@@ -46,7 +47,7 @@ static void chain_stage(const struct chain *chain, struct sr_staged *staged)
     }
 }
 
-/* @target becomes what @chain has, as @options say. */
+/* Restores @chain into @target with @options. */
 static struct sr_staged_result restore(const struct chain *chain, struct fixture *target,
                                        const struct sr_staged_options *options)
 {
@@ -68,9 +69,9 @@ static void check_hash(struct fixture *a, struct fixture *b)
     assert_memory_equal(in_a, in_b, sizeof(in_a));
 }
 
-/* ---- What is restored ---- */
+/* ---- Restored content ---- */
 
-static void a_full_archive_alone_is_the_state(void **state)
+static void a_full_archive_restores_the_state(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -95,8 +96,9 @@ static void a_full_archive_alone_is_the_state(void **state)
     chain_close(&chain);
 }
 
-/* Many links, compactions in between, and a full archive that the links do not know of. */
-static void changes_bring_it_up_to_date(void **state)
+/* Uses many incremental archives with compactions in between. The first one overlaps the full
+ * archive. */
+static void incrementals_restore_the_latest_state(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -112,7 +114,7 @@ static void changes_bring_it_up_to_date(void **state)
             (void)apply(source, compact(sr_store_revision(source->store) - 5));
         }
         fixture_finish_compaction(source);
-        chain_add_changes(&chain, source, since);
+        chain_add_incremental(&chain, source, since);
         since = chain.infos[chain.count - 1].header.revision;
         assert_int_equal(since, sr_store_revision(source->store));
     }
@@ -127,7 +129,7 @@ static void changes_bring_it_up_to_date(void **state)
     assert_int_equal(result.time_ms, chain.count - 1);
     check_hash(source, &target);
     archive_check_same(source, &target, 1, result.revision);
-    /* What compaction had removed over there, it removes here, and nothing else. */
+    /* Compaction removes the same versions from both stores. */
     sr_store_keep_after(source->store, INT64_MAX);
     for (int i = 0; i < 2; i++) {
         struct fixture *fixture = i == 0 ? source : &target;
@@ -143,8 +145,8 @@ static void changes_bring_it_up_to_date(void **state)
     chain_close(&chain);
 }
 
-/* Whoever asks again after the restore is given the first answer. */
-static void what_is_remembered_is_restored(void **state)
+/* A request that is retried after the restore gets its original result. */
+static void deduplication_entries_are_restored(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -158,7 +160,7 @@ static void what_is_remembered_is_restored(void **state)
         (void)apply(source, with_id(put_text("counted", "once"), i));
     }
     fixture_flush(source);
-    chain_add_changes(&chain, source, 3); /* has some that the full one has */
+    chain_add_incremental(&chain, source, 3); /* overlaps the full archive */
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     struct sr_staged_result result = restore(&chain, &target, &options);
@@ -174,9 +176,9 @@ static void what_is_remembered_is_restored(void **state)
     chain_close(&chain);
 }
 
-/* A write that changed nothing is answered at the revision before it, which the archive before ends
- * with. */
-static void what_was_remembered_at_a_boundary_is_restored(void **state)
+/* A write that changes nothing has the result revision before it, which is the last revision of the
+ * previous archive. */
+static void deduplication_entries_at_an_archive_boundary_are_restored(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -188,12 +190,12 @@ static void what_was_remembered_at_a_boundary_is_restored(void **state)
     (void)apply(source, with_id(del(delete_request("later", "")), 1));
     (void)apply(source, put_text("k", "2"));
     fixture_flush(source);
-    chain_add_changes(&chain, source, first);
+    chain_add_incremental(&chain, source, first);
     int64_t second = sr_store_revision(source->store);
     (void)apply(source, with_id(del(delete_request("later", "")), 2));
     (void)apply(source, put_text("later", "kept"));
     fixture_flush(source);
-    chain_add_changes(&chain, source, second);
+    chain_add_incremental(&chain, source, second);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     struct sr_staged_result result = restore(&chain, &target, &options);
@@ -205,7 +207,7 @@ static void what_was_remembered_at_a_boundary_is_restored(void **state)
     chain_close(&chain);
 }
 
-/* For how long ids are remembered goes on where it was. */
+/* The clock that expires request IDs continues from its value in the source. */
 static void the_clock_of_request_ids_is_restored(void **state)
 {
     struct fixture *source = *state;
@@ -226,7 +228,7 @@ static void the_clock_of_request_ids_is_restored(void **state)
         if (part == 0) {
             chain_add_full(&chain, source);
         } else {
-            chain_add_changes(&chain, source, chain.infos[0].header.revision);
+            chain_add_incremental(&chain, source, chain.infos[0].header.revision);
         }
     }
     fixture_init(&target);
@@ -256,18 +258,19 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     (void)apply(source, del(delete_request("gone", "")));
     (void)apply(source, put_text("kept", "2"));
     (void)apply(source, put_text("kept", "3"));
-    /* Kept, though nobody can read it here any more. */
+    /* The versions are retained for the backup, although clients can no longer read them. */
     sr_store_keep_after(source->store, since);
     (void)apply(source, compact(sr_store_revision(source->store)));
     fixture_finish_compaction(source);
-    chain_add_changes(&chain, source, since);
+    chain_add_incremental(&chain, source, since);
     assert_int_equal(chain.infos[1].versions, 3);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     (void)restore(&chain, &target, &options);
     assert_string_equal(pair_of(&target, "gone"), "none");
     assert_string_equal(pair_of(&target, "kept"), "kept=3 3/6/3");
-    /* Not kept any longer: it is gone, and that is said. */
+    /* Once they are no longer retained, compaction removes them and the backup fails with an
+     * error. */
     sr_store_keep_after(source->store, INT64_MAX);
     (void)apply(source, put_text("one", "more"));
     fixture_finish_compaction(source);
@@ -282,7 +285,7 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     chain_close(&chain);
 }
 
-static void what_is_kept_is_bounded(void **state)
+static void history_retained_for_backups_is_bounded(void **state)
 {
     struct fixture *source = *state;
     archive_fill(source, 5, 150);
@@ -292,7 +295,7 @@ static void what_is_kept_is_bounded(void **state)
     fixture_finish_compaction(source);
     assert_true(sr_compaction_is_pending(&source->store->compaction));
     assert_int_equal(source->store->compaction.cursor_rev, 11);
-    source->store->keep_ns -= (SR_KEEP_MS_MAX + 1) * 1000000u; /* nobody says so any more */
+    source->store->keep_ns -= (SR_KEEP_MS_MAX + 1) * 1000000u; /* the retention request expires */
     (void)apply(source, put_text("k", "v"));
     fixture_finish_compaction(source);
     assert_false(sr_compaction_is_pending(&source->store->compaction));
@@ -308,9 +311,9 @@ static void what_is_kept_is_bounded(void **state)
                      45 + SR_KEEP_REVISIONS_MAX + 1);
 }
 
-/* ---- Up to where ---- */
+/* ---- Restore points ---- */
 
-static void it_stops_at_any_revision(void **state)
+static void restores_to_any_revision(void **state)
 {
     struct fixture *source = *state;
     struct chain chain = {0};
@@ -319,7 +322,7 @@ static void it_stops_at_any_revision(void **state)
     int64_t first = sr_store_revision(source->store);
     for (uint64_t seed = 7; seed < 10; seed++) {
         archive_fill(source, seed, 15);
-        chain_add_changes(&chain, source, chain.infos[chain.count - 1].header.revision);
+        chain_add_incremental(&chain, source, chain.infos[chain.count - 1].header.revision);
     }
     int64_t last = sr_store_revision(source->store);
     for (int64_t revision = first; revision <= last; revision++) {
@@ -337,7 +340,7 @@ static void it_stops_at_any_revision(void **state)
     chain_close(&chain);
 }
 
-/* No key may stay for ever because its lease is gone, wherever the restore stops. */
+/* At every restore point, each leased key has its lease. Otherwise the key would never expire. */
 static void every_key_has_its_lease(void **state)
 {
     struct fixture *source = *state;
@@ -349,7 +352,7 @@ static void every_key_has_its_lease(void **state)
     int64_t first = sr_store_revision(source->store);
     for (uint64_t seed = 22; seed < 26; seed++) {
         archive_fill(source, seed, 40);
-        chain_add_changes(&chain, source, chain.infos[chain.count - 1].header.revision);
+        chain_add_incremental(&chain, source, chain.infos[chain.count - 1].header.revision);
     }
     random_leases = false;
     for (int64_t revision = first; revision <= sr_store_revision(source->store); revision += 3) {
@@ -367,7 +370,7 @@ static void every_key_has_its_lease(void **state)
                         sr_lease_find(target.store, all->kvs[i]->lease, &lease));
             with_lease += all->kvs[i]->lease != 0;
         }
-        for (int64_t id = 1; id <= RANDOM_LEASES; id++) { /* and goes with it */
+        for (int64_t id = 1; id <= RANDOM_LEASES; id++) { /* and is deleted with it */
             (void)apply(&target, revoke_lease(id));
         }
         all = read_range(&target, request);
@@ -381,8 +384,8 @@ static void every_key_has_its_lease(void **state)
     chain_close(&chain);
 }
 
-/* Revisions up to that of a mark were there at its time. */
-static void it_stops_at_any_time(void **state)
+/* A time marker states that all revisions up to its own existed at its time. */
+static void restores_to_any_time(void **state)
 {
     struct fixture *source = *state;
     struct chain chain = {.count = 2};
@@ -393,10 +396,10 @@ static void it_stops_at_any_time(void **state)
         (void)apply(source, put_text("k", "v"));
     }
     fixture_flush(source);
-    struct sr_time_marker marks[] = {{first - 3, 900},   {first + 4, 1000}, {first + 5, 2000},
-                                     {first + 5, 2500},  {first + 9, 1500}, {first + 10, 4000},
-                                     {first + 20, 4500}, {first + 30, 4600}};
-    chain.archives[1] = archive_incremental(source, first, 0, marks, 8, 5000, &chain.infos[1]);
+    struct sr_time_marker markers[] = {{first - 3, 900},   {first + 4, 1000}, {first + 5, 2000},
+                                       {first + 5, 2500},  {first + 9, 1500}, {first + 10, 4000},
+                                       {first + 20, 4500}, {first + 30, 4600}};
+    chain.archives[1] = archive_incremental(source, first, 0, markers, 8, 5000, &chain.infos[1]);
     static const struct {
         uint64_t until_ms;
         int64_t more;
@@ -419,7 +422,7 @@ static void it_stops_at_any_time(void **state)
     chain_close(&chain);
 }
 
-static void changes_may_end_before_the_last_revision(void **state)
+static void an_incremental_may_end_before_the_latest_revision(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -442,7 +445,7 @@ static void changes_may_end_before_the_last_revision(void **state)
     chain_close(&chain);
 }
 
-static void clients_notice_a_bump(void **state)
+static void a_revision_bump_compacts_old_revisions(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -451,7 +454,7 @@ static void clients_notice_a_bump(void **state)
     archive_fill(source, 14, 60);
     chain_add_full(&chain, source);
     archive_fill(source, 15, 60);
-    chain_add_changes(&chain, source, chain.infos[0].header.revision);
+    chain_add_incremental(&chain, source, chain.infos[0].header.revision);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     options.revision_bump = 1000000;
@@ -469,13 +472,13 @@ static void clients_notice_a_bump(void **state)
     fixture_finish_compaction(&target); /* compacts what is superseded */
     fixture_reopen(&target);
     assert_int_equal(sr_store_revision(target.store), last + 1000001);
-    /* Of the new state archives are made in turn. */
+    /* The restored store can be backed up and restored in turn. */
     struct fixture again;
     struct chain second = {0};
     chain_add_full(&second, &target);
     (void)apply(&target, put_text("new", "2"));
     fixture_flush(&target);
-    chain_add_changes(&second, &target, last + 1000001);
+    chain_add_incremental(&second, &target, last + 1000001);
     fixture_init(&again);
     struct sr_staged_options third = archive_staged_options(&again);
     third.from_cluster_id = ARCHIVE_NEW_CLUSTER;
@@ -488,9 +491,10 @@ static void clients_notice_a_bump(void **state)
     chain_close(&chain);
 }
 
-/* ---- What is refused ---- */
+/* ---- Rejections ---- */
 
-static void refused(struct sr_staged *staged, const struct sr_buf *archive, const char *text)
+static void assert_rejected(struct sr_staged *staged, const struct sr_buf *archive,
+                            const char *text)
 {
     struct sr_err err = {0};
 
@@ -498,7 +502,7 @@ static void refused(struct sr_staged *staged, const struct sr_buf *archive, cons
     assert_string_equal(err.text, text);
 }
 
-static void what_does_not_follow_is_refused(void **state)
+static void archives_out_of_sequence_are_rejected(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -511,21 +515,23 @@ static void what_does_not_follow_is_refused(void **state)
     fixture_put(source, "k", "3");
     fixture_put(source, "k", "4");
     fixture_flush(source);
-    chain_add_changes(&chain, source, 2);
-    chain_add_changes(&chain, source, 3);
+    chain_add_incremental(&chain, source, 2);
+    chain_add_incremental(&chain, source, 3);
     chain_add_full(&chain, source);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     struct sr_staged *staged = archive_staged(&options);
     assert_int_equal(sr_staged_finish(staged, &result, &err), SR_AGAIN);
-    refused(staged, &chain.archives[1],
-            "stage an archive: an incremental backup needs a full one before it");
+    assert_rejected(staged, &chain.archives[1],
+                    "stage an archive: an incremental backup needs a full one before it");
     fixture_ok(archive_stage(staged, &chain.archives[0], &err), &err);
-    refused(staged, &chain.archives[3], "stage an archive: a full backup is already staged");
-    refused(staged, &chain.archives[2],
-            "stage an archive: it starts after revision 3, but only 2 is staged: the changes in "
-            "between "
-            "are missing");
+    assert_rejected(staged, &chain.archives[3],
+                    "stage an archive: a full backup is already staged");
+    assert_rejected(
+        staged, &chain.archives[2],
+        "stage an archive: it starts after revision 3, but only 2 is staged: the changes in "
+        "between "
+        "are missing");
     fixture_ok(archive_stage(staged, &chain.archives[1], &err), &err);
     fixture_ok(archive_stage(staged, &chain.archives[2], &err), &err); /* nothing new */
     assert_int_equal(sr_staged_revision(staged), 4);
@@ -538,8 +544,9 @@ static void what_does_not_follow_is_refused(void **state)
     options = archive_staged_options(&target);
     options.from_cluster_id++;
     staged = archive_staged(&options);
-    refused(staged, &chain.archives[0],
-            "stage an archive: it belongs to cluster 00000000000000c1, not to 00000000000000c2");
+    assert_rejected(
+        staged, &chain.archives[0],
+        "stage an archive: it belongs to cluster 00000000000000c1, not to 00000000000000c2");
     sr_staged_close(staged);
     fixture_close(&target);
 
@@ -547,8 +554,9 @@ static void what_does_not_follow_is_refused(void **state)
     options = archive_staged_options(&target);
     options.until_revision = 3;
     staged = archive_staged(&options);
-    refused(staged, &chain.archives[3],
-            "stage an archive: it has revision 4, but only 3 is requested: use an earlier one");
+    assert_rejected(
+        staged, &chain.archives[3],
+        "stage an archive: it has revision 4, but only 3 is requested: use an earlier one");
     fixture_ok(archive_stage(staged, &chain.archives[0], &err), &err);
     assert_false(sr_staged_is_complete(staged));
     fixture_ok(archive_stage(staged, &chain.archives[1], &err), &err);
@@ -559,7 +567,7 @@ static void what_does_not_follow_is_refused(void **state)
     chain_close(&chain);
 }
 
-static void what_is_not_there_is_said(void **state)
+static void an_incremental_without_revisions_is_an_error(void **state)
 {
     struct fixture *source = *state;
     struct sr_err err = {0};
@@ -575,8 +583,8 @@ static void what_is_not_there_is_said(void **state)
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
 }
 
-/* Chunks that come in another order, or harmed, or too few. */
-static void a_chunk_is_the_next_one_or_refused(void **state)
+/* Covers chunks that are out of order, corrupt, or missing. */
+static void unexpected_chunks_are_rejected(void **state)
 {
     struct fixture *source = *state;
     struct chain chain = {0};
@@ -586,8 +594,8 @@ static void a_chunk_is_the_next_one_or_refused(void **state)
     chain_add_full(&chain, source);
     fixture_put(source, "k", "3");
     fixture_flush(source);
-    chain_add_changes(&chain, source, 2);
-    for (int harm = 0; harm < 4; harm++) {
+    chain_add_incremental(&chain, source, 2);
+    for (int fault = 0; fault < 4; fault++) {
         struct fixture target;
         struct archive_bytes from = {.bytes = archive_of(&chain.archives[1])};
         struct sr_archive_source bytes = {.get = archive_get, .arg = &from};
@@ -601,23 +609,23 @@ static void a_chunk_is_the_next_one_or_refused(void **state)
         assert_int_equal(sr_staged_put(staged, &chunk, &err), SR_CLOSED);
         fixture_ok(sr_staged_begin(staged, sr_archive_reader_header(reader), &err), &err);
         fixture_ok(sr_archive_reader_next(reader, &chunk, &err), &err);
-        if (harm == 0) {
+        if (fault == 0) {
             chunk.number++;
         }
-        if (harm == 1) {
+        if (fault == 1) {
             chunk.content[5] ^= 1;
         }
-        if (harm == 2) {
+        if (fault == 2) {
             chunk.data.size--;
         }
-        if (harm < 3) {
+        if (fault < 3) {
             assert_int_equal(sr_staged_put(staged, &chunk, &err), SR_CORRUPT);
         } else {
             fixture_ok(sr_staged_put(staged, &chunk, &err), &err);
             assert_int_equal(sr_staged_end(staged, &err), SR_AGAIN);
         }
         struct sr_staged_result result;
-        assert_int_equal(sr_staged_finish(staged, &result, &err), harm < 3 ? SR_CLOSED : SR_AGAIN);
+        assert_int_equal(sr_staged_finish(staged, &result, &err), fault < 3 ? SR_CLOSED : SR_AGAIN);
         sr_archive_reader_close(reader);
         sr_staged_close(staged);
         fixture_close(&target);
@@ -625,8 +633,8 @@ static void a_chunk_is_the_next_one_or_refused(void **state)
     chain_close(&chain);
 }
 
-static int put_made(struct sr_staged *staged, struct sr_snapshot_chunk *chunk, struct sr_buf *data,
-                    struct sr_err *err)
+static int put_crafted(struct sr_staged *staged, struct sr_snapshot_chunk *chunk,
+                       struct sr_buf *data, struct sr_err *err)
 {
     chunk->data = archive_of(data);
     fixture_ok(sr_snapshot_content_add(chunk->content, chunk->number, chunk->data, err), err);
@@ -636,8 +644,8 @@ static int put_made(struct sr_staged *staged, struct sr_snapshot_chunk *chunk, s
     return rc;
 }
 
-/* Begin changes of revision 3 alone, up to its mark. */
-static void begin_made(struct sr_staged *staged, struct sr_snapshot_chunk *chunk)
+/* Starts a handcrafted incremental archive for revision 3, up to and including its time marker. */
+static void begin_crafted(struct sr_staged *staged, struct sr_snapshot_chunk *chunk)
 {
     struct sr_incremental_header header = {
         .cluster_id = FIXTURE_CLUSTER,
@@ -648,18 +656,18 @@ static void begin_made(struct sr_staged *staged, struct sr_snapshot_chunk *chunk
                                         .revision = 3,
                                         .index = 9,
                                         .term = 1};
-    struct sr_time_marker mark = {.revision = 3, .time_ms = 1};
+    struct sr_time_marker marker = {.revision = 3, .time_ms = 1};
     struct sr_buf data = {0};
     struct sr_err err = {0};
     fixture_ok(sr_staged_begin(staged, &archive, &err), &err);
     sr_incremental_header_pack(&header, &data);
-    fixture_ok(put_made(staged, chunk, &data, &err), &err);
-    sr_time_marker_pack(&mark, &data);
-    fixture_ok(put_made(staged, chunk, &data, &err), &err);
+    fixture_ok(put_crafted(staged, chunk, &data, &err), &err);
+    sr_time_marker_pack(&marker, &data);
+    fixture_ok(put_crafted(staged, chunk, &data, &err), &err);
     sr_buf_close(&data);
 }
 
-static void add_made(struct sr_buf *data, const char *name, uint32_t sub)
+static void add_crafted(struct sr_buf *data, const char *name, uint32_t sub)
 {
     struct sr_snapshot_version version = {.version = {.create_revision = 3,
                                                       .mod_revision = 3,
@@ -674,8 +682,8 @@ static void add_made(struct sr_buf *data, const char *name, uint32_t sub)
     sr_snapshot_version_pack(&version, data);
 }
 
-/* Sealed by somebody with the keys, and nothing that a store ever writes. */
-static void what_no_store_writes_is_refused(void **state)
+/* The archive is authentic, but has content that no store would write. */
+static void invalid_content_is_rejected(void **state)
 {
     struct fixture *source = *state;
     struct chain chain = {0};
@@ -691,19 +699,19 @@ static void what_no_store_writes_is_refused(void **state)
         struct sr_staged_options options = archive_staged_options(&target);
         struct sr_staged *staged = archive_staged(&options);
         fixture_ok(archive_stage(staged, &chain.archives[0], &err), &err);
-        begin_made(staged, &chunk);
-        add_made(&data, "a", 0);
-        add_made(&data, what == 1 ? "a" : "b", 1);
-        int rc = put_made(staged, &chunk, &data, &err);
+        begin_crafted(staged, &chunk);
+        add_crafted(&data, "a", 0);
+        add_crafted(&data, what == 1 ? "a" : "b", 1);
+        int rc = put_crafted(staged, &chunk, &data, &err);
         assert_int_equal(rc, what == 1 ? SR_CORRUPT : SR_OK);
         if (what == 1) {
             assert_string_equal(err.text, "stage an archive: revision 3 changes a key twice");
         }
-        if (what == 2) { /* numbers that come to an end */
+        if (what == 2) { /* an entry number that would overflow */
             struct sr_dedup_entry item = {.number = UINT64_MAX, .revision = 3};
             sr_buf_append_u8(&data, SR_SNAPSHOT_REQUESTS);
             sr_snapshot_request_pack(&item, &data);
-            assert_int_equal(put_made(staged, &chunk, &data, &err), SR_CORRUPT);
+            assert_int_equal(put_crafted(staged, &chunk, &data, &err), SR_CORRUPT);
             assert_string_equal(
                 err.text, "stage an archive: chunk 3: deduplication entry -1 is out of order");
         }
@@ -714,7 +722,7 @@ static void what_no_store_writes_is_refused(void **state)
     chain_close(&chain);
 }
 
-static void revisions_do_not_run_out(void **state)
+static void a_bump_that_would_overflow_is_rejected(void **state)
 {
     struct fixture target;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_FULL,
@@ -737,10 +745,10 @@ static void revisions_do_not_run_out(void **state)
     fixture_close(&target);
 }
 
-/* ---- Trouble on this side ---- */
+/* ---- Local failures ---- */
 
-/* The disk is full for a while, at every chunk, also in the middle of one. */
-static void a_disk_without_room_is_waited_for(void **state)
+/* The disk is temporarily full at every chunk, including in the middle of one. */
+static void staging_resumes_after_a_full_disk(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -750,7 +758,7 @@ static void a_disk_without_room_is_waited_for(void **state)
     archive_fill(source, 16, 60);
     chain_add_full(&chain, source);
     archive_fill(source, 17, 200);
-    chain_add_changes(&chain, source, chain.infos[0].header.revision);
+    chain_add_incremental(&chain, source, chain.infos[0].header.revision);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     struct sr_staged *staged = archive_staged(&options);
@@ -789,8 +797,8 @@ static void a_disk_without_room_is_waited_for(void **state)
     chain_close(&chain);
 }
 
-/* What is on disk is compared with what was put, not with itself. */
-static void what_is_staged_is_read_back(void **state)
+/* The data on disk is compared with the input, not with itself. */
+static void staged_data_is_verified(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -800,12 +808,12 @@ static void what_is_staged_is_read_back(void **state)
     archive_fill(source, 18, 30);
     chain_add_full(&chain, source);
     archive_fill(source, 19, 30);
-    chain_add_changes(&chain, source, chain.infos[0].header.revision);
+    chain_add_incremental(&chain, source, chain.infos[0].header.revision);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     struct sr_staged *staged = archive_staged(&options);
     chain_stage(&chain, staged);
-    /* One byte more than what is there. */
+    /* Add a byte to the expected checksum only. */
     fixture_ok(sr_staged_sum(staged, "x", 1, &err), &err);
     assert_int_equal(sr_staged_finish(staged, &result, &err), SR_CORRUPT);
     assert_string_equal(err.text,
@@ -816,7 +824,7 @@ static void what_is_staged_is_read_back(void **state)
     chain_close(&chain);
 }
 
-static void reading_it_back_can_be_stopped(void **state)
+static void verification_can_be_canceled(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -839,7 +847,7 @@ static void reading_it_back_can_be_stopped(void **state)
     chain_close(&chain);
 }
 
-static void a_directory_in_use_is_left_alone(void **state)
+static void an_existing_store_is_not_overwritten(void **state)
 {
     struct fixture *source = *state;
     struct sr_staged *staged = NULL;
@@ -861,27 +869,27 @@ static void a_directory_in_use_is_left_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        commands_test(a_full_archive_alone_is_the_state),
-        commands_test(changes_bring_it_up_to_date),
-        commands_test(what_is_remembered_is_restored),
-        commands_test(what_was_remembered_at_a_boundary_is_restored),
+        commands_test(a_full_archive_restores_the_state),
+        commands_test(incrementals_restore_the_latest_state),
+        commands_test(deduplication_entries_are_restored),
+        commands_test(deduplication_entries_at_an_archive_boundary_are_restored),
         commands_test(the_clock_of_request_ids_is_restored),
         commands_test(a_deletion_is_not_lost_to_compaction),
-        commands_test(what_is_kept_is_bounded),
-        commands_test(it_stops_at_any_revision),
+        commands_test(history_retained_for_backups_is_bounded),
+        commands_test(restores_to_any_revision),
         commands_test(every_key_has_its_lease),
-        commands_test(it_stops_at_any_time),
-        commands_test(changes_may_end_before_the_last_revision),
-        commands_test(clients_notice_a_bump),
-        commands_test(what_does_not_follow_is_refused),
-        commands_test(what_is_not_there_is_said),
-        commands_test(a_chunk_is_the_next_one_or_refused),
-        commands_test(what_no_store_writes_is_refused),
-        commands_test(revisions_do_not_run_out),
-        commands_test(a_disk_without_room_is_waited_for),
-        commands_test(what_is_staged_is_read_back),
-        commands_test(reading_it_back_can_be_stopped),
-        commands_test(a_directory_in_use_is_left_alone),
+        commands_test(restores_to_any_time),
+        commands_test(an_incremental_may_end_before_the_latest_revision),
+        commands_test(a_revision_bump_compacts_old_revisions),
+        commands_test(archives_out_of_sequence_are_rejected),
+        commands_test(an_incremental_without_revisions_is_an_error),
+        commands_test(unexpected_chunks_are_rejected),
+        commands_test(invalid_content_is_rejected),
+        commands_test(a_bump_that_would_overflow_is_rejected),
+        commands_test(staging_resumes_after_a_full_disk),
+        commands_test(staged_data_is_verified),
+        commands_test(verification_can_be_canceled),
+        commands_test(an_existing_store_is_not_overwritten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -387,11 +387,11 @@ static void drills_are_noted(void **state)
                 SR_API_BACKUP_NOT_FOUND); /* another archive */
     applied(fixture, restore_tested("a", 1, 1, ""));
     applied(fixture, restore_tested("a", 2, 2, "the state hash differs"));
-    assert_catalog(fixture, "epoch 7: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
+    assert_catalog(fixture, "epoch 7: chain a/F claimed 2 last 2@20; entry a 1@10 tested;"
                             " entry a 2@20 not: the state hash differs;");
     applied(fixture, restore_tested("a", 2, 2, "")); /* the next restore test was good */
-    assert_catalog(fixture, "epoch 8: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
-                            " entry a 2@20 proven;");
+    assert_catalog(fixture, "epoch 8: chain a/F claimed 2 last 2@20; entry a 1@10 tested;"
+                            " entry a 2@20 tested;");
 }
 
 static void the_last_proven_one_is_not_pruned(void **state)
@@ -406,7 +406,7 @@ static void the_last_proven_one_is_not_pruned(void **state)
     applied(fixture, prune("a", 1, 7, 0));
     applied(fixture, prune("a", 1, 7, 0)); /* they are not there any more */
     assert_catalog(fixture, "epoch 12: chain a/F claimed 3 last 3@30; chain b/F claimed 1 last"
-                            " 1@10; entry a 2@20 proven; entry a 3@30; entry b 1@10;");
+                            " 1@10; entry a 2@20 tested; entry a 3@30; entry b 1@10;");
     Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
